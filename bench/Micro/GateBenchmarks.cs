@@ -34,24 +34,24 @@ public class GateBenchmarks
 
     /// <summary>A local read passes.</summary>
     [Benchmark]
-    public ValueTask<Passage> Local() =>
+    public ValueTask<ReadGateResult> Local() =>
         _gate.OpenAsync(new ReadFreshness(ReadConsistency.Local, 0, default), CancellationToken.None);
 
     /// <summary>A session's read passes, its revision being here.</summary>
     [Benchmark]
-    public ValueTask<Passage> Session() =>
+    public ValueTask<ReadGateResult> Session() =>
         _gate.OpenAsync(new ReadFreshness(ReadConsistency.Session, 0, default), CancellationToken.None);
 
     /// <summary>A linearizable read passes, after a proof of leadership.</summary>
     [Benchmark]
-    public ValueTask<Passage> Linearizable() =>
+    public ValueTask<ReadGateResult> Linearizable() =>
         _gate.OpenAsync(new ReadFreshness(ReadConsistency.Linearizable, 0, default), CancellationToken.None);
 
     /// <summary>64 linearizable reads at once, which share proofs: for each of them.</summary>
     [Benchmark(OperationsPerInvoke = 64)]
     public async Task LinearizableTogether()
     {
-        var reads = new Task<Passage>[64];
+        var reads = new Task<ReadGateResult>[64];
         for (var at = 0; at < reads.Length; at++)
         {
             reads[at] = Linearizable().AsTask();

@@ -19,7 +19,7 @@ internal sealed class CommandContext(ParseResult parsed, Terminal terminal, Glob
     internal TimeSpan Timeout => parsed.GetValue(globals.Timeout);
 
     /// <summary>Whether the user specified <c>--timeout</c>.</summary>
-    internal bool IsTimeoutStated => parsed.GetResult(globals.Timeout) is { Implicit: false };
+    internal bool IsTimeoutSpecified => parsed.GetResult(globals.Timeout) is { Implicit: false };
 
     internal CancellationToken Cancellation => cancellation;
 
@@ -55,7 +55,7 @@ internal sealed class CommandContext(ParseResult parsed, Terminal terminal, Glob
             }
             catch (Exception failed) when (Failure.Of(failed) is not null)
             {
-                return Failure.Of(failed)!.Keyed(context.IdempotencyKey).Report(terminal, context.Json);
+                return Failure.Of(failed)!.WithIdempotencyKey(context.IdempotencyKey).Report(terminal, context.Json);
             }
         };
 

@@ -8,7 +8,7 @@ namespace RaftCluster.Cli;
 internal static class Durations
 {
     /// <summary>The maximum duration of a timer.</summary>
-    private static readonly TimeSpan _longest = TimeSpan.FromDays(24);
+    private static readonly TimeSpan _maxDuration = TimeSpan.FromDays(24);
 
     internal static bool TryParse(string text, out TimeSpan duration) =>
         Measures.TryReadTime(HasUnit(text) ? text : text + "s", out duration) && duration > TimeSpan.Zero;
@@ -17,21 +17,21 @@ internal static class Durations
     internal static bool HasUnit(string text) => text.AsSpan().TrimEnd("0123456789.").Length > 0;
 
     /// <summary>Parses a timeout or TTL, up to the maximum of a timer.</summary>
-    internal static TimeSpan Parse(ArgumentResult result) => Parse(result, _longest);
+    internal static TimeSpan Parse(ArgumentResult result) => Parse(result, _maxDuration);
 
     /// <summary>Parses an age, which has no maximum.</summary>
     internal static TimeSpan ParseAge(ArgumentResult result) => Parse(result, TimeSpan.MaxValue);
 
-    private static TimeSpan Parse(ArgumentResult result, TimeSpan longest)
+    private static TimeSpan Parse(ArgumentResult result, TimeSpan maxDuration)
     {
         var text = result.Tokens.Count == 1 ? result.Tokens[0].Value : "";
         if (!TryParse(text, out var duration))
         {
             result.AddError($"'{text}' is not a time; write {Measures.TimeForm}.");
         }
-        else if (duration > longest)
+        else if (duration > maxDuration)
         {
-            result.AddError($"'{text}' is too long; it is at most {Measures.Show(longest)}.");
+            result.AddError($"'{text}' is too long; it is at most {Measures.Format(maxDuration)}.");
         }
 
         return duration;

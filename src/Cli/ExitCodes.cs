@@ -25,7 +25,7 @@ public static class ExitCodes
     public const int OutcomeUnknown = 5;
 
     /// <summary>The cluster rejected the request: nothing changed unless the message says so.</summary>
-    public const int Refused = 6;
+    public const int Rejected = 6;
 
     /// <summary>A local problem: a file, a folder, a port, or a node that does not start.</summary>
     public const int Local = 7;
@@ -61,7 +61,7 @@ public static class ExitCodes
         (PreconditionFailed, "the precondition or the fence does not hold, and nothing changed (txn: 'else' was done)"),
         (Unavailable, "no node could be reached, or there is no leader; nothing changed"),
         (OutcomeUnknown, "the outcome of the write is unknown; it is safe to retry the command with its --idempotency-key"),
-        (Refused, "the cluster rejected the request"),
+        (Rejected, "the cluster rejected the request"),
         (Local, "there is a problem on this machine: a file, a folder, a port, a node that does not start"),
         (ReplicasDiffer,
             "nodes at the same revision hold different data, replicas or sites differ, "

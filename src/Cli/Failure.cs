@@ -26,11 +26,11 @@ internal sealed record Failure(int ExitCode, string Code, string Message, string
         ClusterUnavailableException { Problem: not null } unavailable => new(
             ExitCodes.Unavailable, unavailable.Code ?? "unavailable", unavailable.Message,
             "A majority of the nodes must run; 'raftctl status' shows which do."),
-        ClusterUnavailableException unreachable => new(ExitCodes.Unavailable, "unreachable", unreachable.Message, WayTo(unreachable)),
+        ClusterUnavailableException unreachable => new(ExitCodes.Unavailable, "unreachable", unreachable.Message, UnreachableHint(unreachable)),
         RaftClusterException { Code: "compacted", Problem.OldestRevision: { } oldest } compacted => new(
-            ExitCodes.Refused, "compacted", compacted.Message, $"The oldest revision that can still be read is {oldest}."),
+            ExitCodes.Rejected, "compacted", compacted.Message, $"The oldest revision that can still be read is {oldest}."),
         RaftClusterException { Code: "unauthenticated" or "forbidden" } denied => new(
-            ExitCodes.Refused, denied.Code!, denied.Message, "Give a token with --token-file, RAFT_TOKEN_FILE or RAFT_TOKEN; 'raftctl token create' makes one."),
+            ExitCodes.Rejected, denied.Code!, denied.Message, "Give a token with --token-file, RAFT_TOKEN_FILE or RAFT_TOKEN; 'raftctl token create' makes one."),
         RaftClusterException { Code: "durability-timeout", Outcome: Outcome.Applied } late => new(
             ExitCodes.NotOnEveryDisk, "durability-timeout", late.Message,
             late.Message.Contains("at the site", StringComparison.Ordinal)
@@ -39,9 +39,9 @@ internal sealed record Failure(int ExitCode, string Code, string Message, string
             late.Outcome),
         RaftClusterException { Problem.Status: 404 } absent => new(
             ExitCodes.NotFound, absent.Code ?? "absent", absent.Message, Hint: null, absent.Outcome),
-        RaftClusterException refused => new(
-            ExitCodes.Refused, refused.Code ?? "refused", refused.Message, Hint: null, refused.Outcome),
-        TooLargeException tooLarge => new(ExitCodes.Refused, "too-large", tooLarge.Message, Hint: null),
+        RaftClusterException rejected => new(
+            ExitCodes.Rejected, rejected.Code ?? "refused", rejected.Message, Hint: null, rejected.Outcome),
+        TooLargeException tooLarge => new(ExitCodes.Rejected, "too-large", tooLarge.Message, Hint: null),
         ArgumentException wrong => new(ExitCodes.Usage, "usage", FirstLine(wrong.Message), "See 'raftctl --help'."),
         InvalidDataException wrong => new(ExitCodes.Usage, "malformed", FirstLine(wrong.Message), Hint: null),
         IOException or UnauthorizedAccessException => new(
@@ -78,7 +78,7 @@ internal sealed record Failure(int ExitCode, string Code, string Message, string
     }
 
     /// <summary>Returns advice for when no node could be reached.</summary>
-    private static string WayTo(ClusterUnavailableException unreachable)
+    private static string UnreachableHint(ClusterUnavailableException unreachable)
     {
         for (var cause = unreachable.InnerException; cause is not null; cause = cause.InnerException)
         {
@@ -94,7 +94,7 @@ internal sealed record Failure(int ExitCode, string Code, string Message, string
 
     /// <summary>Adds the advice to retry with the same idempotency key, for a write with an unknown outcome.</summary>
     /// <remarks>A table without a leader stores no idempotency keys, so its failures keep their own hint.</remarks>
-    internal Failure Keyed(string? key) =>
+    internal Failure WithIdempotencyKey(string? key) =>
         key is null || Outcome is not Outcome.Unknown || Code is "copies-timeout" or "absent"
         ? this
         : this with

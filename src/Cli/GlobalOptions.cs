@@ -79,7 +79,7 @@ internal sealed class GlobalOptions
                 return null;
             }
 
-            if (EndpointPath.FaultOf(endpoint) is { } fault)
+            if (EndpointPath.Validate(endpoint) is { } fault)
             {
                 terminal.Error.WriteLine($"raftctl: {fault}");
                 return null;
@@ -105,8 +105,8 @@ internal sealed class GlobalOptions
         var file = tokenFile ?? parsed.GetValue(TokenFile) ?? terminal.Environment("RAFT_TOKEN_FILE") ?? "";
         var other = terminal.Environment("RAFT_TOKEN");
         var token = file.Length > 0 ? ReadToken(file, terminal) : Token("RAFT_TOKEN", other, terminal);
-        var isStated = (tokenFile ?? parsed.GetValue(TokenFile)) is not null;
-        if (file.Length > 0 && !isStated && !string.IsNullOrWhiteSpace(other) && other.Trim() != token)
+        var isSpecified = (tokenFile ?? parsed.GetValue(TokenFile)) is not null;
+        if (file.Length > 0 && !isSpecified && !string.IsNullOrWhiteSpace(other) && other.Trim() != token)
         {
             terminal.Error.WriteLine(
                 $"raftctl: RAFT_TOKEN is ignored, because RAFT_TOKEN_FILE names {file}. Unset one of them.");
@@ -125,8 +125,8 @@ internal sealed class GlobalOptions
             Endpoints = endpoints,
         };
         // Only an explicit timeout interrupts a transfer that is making progress.
-        var isTimeoutStated = parsed.GetResult(Timeout) is { Implicit: false };
-        return isTimeoutStated ? options with { Patience = parsed.GetValue(Timeout) } : options;
+        var isTimeoutSpecified = parsed.GetResult(Timeout) is { Implicit: false };
+        return isTimeoutSpecified ? options with { Patience = parsed.GetValue(Timeout) } : options;
     }
 
     private static string? FileOf(string? stated) => string.IsNullOrEmpty(stated) ? null : stated;

@@ -9,7 +9,7 @@ try
         return await Watchdog.StopAsync(held, terminal.Time);
     }
 
-    if (CommandWords.FaultOf(args, () => File.ReadAllBytes("/proc/self/cmdline")) is { } fault)
+    if (CommandWords.Validate(args, () => File.ReadAllBytes("/proc/self/cmdline")) is { } fault)
     {
         await terminal.Error.WriteLineAsync($"raftctl: {fault}");
         return ExitCodes.Usage;

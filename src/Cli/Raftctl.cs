@@ -19,26 +19,26 @@ internal static class Raftctl
         }
 
         // Report misread arguments first, because other errors follow from them.
-        var fault = RunningCommand.FaultOf(parsed)
-            ?? (parsed.Errors.Count > 0 ? null : ParseFaults.OfValue(parsed, terminal.IsPiped));
-        string[] faults = fault is not null ? [fault] : parsed.Errors.Count > 0 ? [.. ParseFaults.Of(parsed)] : [];
-        if (faults.Length > 0)
+        var error = RunningCommand.Validate(parsed)
+            ?? (parsed.Errors.Count > 0 ? null : ParseErrors.OfValue(parsed, terminal.IsPiped));
+        string[] errors = error is not null ? [error] : parsed.Errors.Count > 0 ? [.. ParseErrors.Of(parsed)] : [];
+        if (errors.Length > 0)
         {
-            foreach (var said in faults)
+            foreach (var message in errors)
             {
-                await terminal.Error.WriteLineAsync($"raftctl: {said}");
+                await terminal.Error.WriteLineAsync($"raftctl: {message}");
             }
 
-            await terminal.Error.WriteLineAsync($"See '{Path(ParseFaults.HelpOf(parsed))} --help'.");
+            await terminal.Error.WriteLineAsync($"See '{Path(ParseErrors.HelpOf(parsed))} --help'.");
             return ExitCodes.Usage;
         }
 
-        if (RunningCommand.AdviceOf(parsed) is { } advice)
+        if (RunningCommand.WarningOf(parsed) is { } advice)
         {
             await terminal.Error.WriteLineAsync($"raftctl: {advice}");
         }
 
-        if (ParseFaults.AdviceOf(parsed) is { } warning && !args.Contains("--json"))
+        if (ParseErrors.WarningOf(parsed) is { } warning && !args.Contains("--json"))
         {
             await terminal.Error.WriteLineAsync($"raftctl: {warning}");
         }
@@ -49,7 +49,7 @@ internal static class Raftctl
                 $"raftctl: --prefix is a key prefix, not a pattern: write '{pattern.TrimEnd('*')}'. '{pattern}' means keys that have a * there.");
         }
 
-        var surroundings = new InvocationConfiguration
+        var configuration = new InvocationConfiguration
         {
             Output = terminal.Out,
             Error = terminal.Error,
@@ -57,7 +57,7 @@ internal static class Raftctl
             // raftctl handles signals itself, so that a second one can force the shutdown.
             ProcessTerminationTimeout = null,
         };
-        return await parsed.InvokeAsync(surroundings, cancellation);
+        return await parsed.InvokeAsync(configuration, cancellation);
     }
 
     internal static RootCommand Root(Terminal terminal)

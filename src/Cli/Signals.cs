@@ -41,7 +41,7 @@ internal sealed class Signals : IDisposable
         signal.Cancel = true;
         // Cancel first: a listener that subscribes and then finds no cancellation has missed no signal.
         (_stop.IsCancellationRequested ? _hurry : _stop).Cancel();
-        Relay.Tell(signal.Signal);
+        Relay.Publish(signal.Signal);
     }
 }
 
@@ -50,5 +50,5 @@ internal sealed class SignalRelay
 {
     internal event Action<PosixSignal>? Received;
 
-    internal void Tell(PosixSignal signal) => Received?.Invoke(signal);
+    internal void Publish(PosixSignal signal) => Received?.Invoke(signal);
 }

@@ -29,7 +29,7 @@ internal sealed class Terminal
     /// <summary>
     /// Whether the output's reader has closed the pipe, as <c>head</c> does, so that the command can stop.
     /// </summary>
-    internal Func<bool> IsUnread { get; init; } = static () => false;
+    internal Func<bool> IsReaderGone { get; init; } = static () => false;
 
     /// <summary>Whether standard output is a terminal.</summary>
     internal required bool IsInteractive { get; init; }
@@ -58,15 +58,15 @@ internal sealed class Terminal
     /// <summary>Creates the terminal of this process.</summary>
     internal static Terminal OfProcess(Signals signals)
     {
-        var output = StandardOutput.Open(Descriptors.Output, Loss.Told);
-        var isInteractive = !Console.IsOutputRedirected && Descriptors.IsGiven(Descriptors.Output);
+        var output = StandardOutput.Open(Descriptors.Output, OutputLossPolicy.Told);
+        var isInteractive = !Console.IsOutputRedirected && Descriptors.IsInherited(Descriptors.Output);
         return new Terminal
         {
             // The drawing library recognizes a terminal only by the runtime's own writer.
             Out = isInteractive ? Console.Out : output.AsText(),
-            OutBytes = StandardOutput.Open(Descriptors.Output, Loss.Fatal),
-            Error = Console.IsErrorRedirected || !Descriptors.IsGiven(Descriptors.Error) ? StandardOutput.Open(Descriptors.Error, Loss.Ignored).AsText() : Console.Error,
-            In = new StandardInput(Descriptors.IsGiven(Descriptors.Input) ? Console.OpenStandardInput() : null),
+            OutBytes = StandardOutput.Open(Descriptors.Output, OutputLossPolicy.Fatal),
+            Error = Console.IsErrorRedirected || !Descriptors.IsInherited(Descriptors.Error) ? StandardOutput.Open(Descriptors.Error, OutputLossPolicy.Ignored).AsText() : Console.Error,
+            In = new StandardInput(Descriptors.IsInherited(Descriptors.Input) ? Console.OpenStandardInput() : null),
             IsInteractive = isInteractive,
             IsTyped = !Console.IsInputRedirected,
             IsPiped = Descriptors.IsPipeOrFile(Descriptors.Input),
@@ -76,7 +76,7 @@ internal sealed class Terminal
                 var host when Path.GetFileName(host) == "dotnet" => [host, System.Environment.GetCommandLineArgs()[0]],
                 var own => [own],
             },
-            IsUnread = () => output.IsUnread,
+            IsReaderGone = () => output.IsUnread,
             Environment = System.Environment.GetEnvironmentVariable,
             Hurry = signals.Hurry,
             Signals = signals.Relay,

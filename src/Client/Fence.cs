@@ -14,7 +14,7 @@ public readonly record struct Fence(string Lock, long Number)
     /// <summary>
     /// The client that was granted it, and the session token of the grant; null for one that was parsed.
     /// </summary>
-    internal (SessionKeeper Client, string? Session)? Grant { get; init; }
+    internal (SessionTracker Client, string? Session)? Grant { get; init; }
 
     /// <summary>Reads <c>name;N</c>.</summary>
     /// <param name="text">The text.</param>

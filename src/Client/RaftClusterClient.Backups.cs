@@ -10,7 +10,7 @@ public partial class RaftClusterClient
     private const int BackupChunk = 128 << 10;
 
     /// <summary>A download that makes no progress for this long is abandoned.</summary>
-    private static readonly TimeSpan _backupSilence = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan _backupIdleTimeout = TimeSpan.FromSeconds(60);
 
     /// <summary>Streams a backup from one node, without retries.</summary>
     /// <param name="endpoint">The node, preferably a follower.</param>
@@ -38,42 +38,42 @@ public partial class RaftClusterClient
         options ??= new BackupOptions();
         using var silence = new CancellationTokenSource(Timeout.InfiniteTimeSpan, _dispatcher.Options.Time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(silence.Token, cancellation);
-        var hasBegun = false;
+        var hasStarted = false;
         try
         {
-            silence.CancelAfter(Patiences.Of(options.Patience ?? _backupSilence));
+            silence.CancelAfter(Timeouts.Of(options.Patience ?? _backupIdleTimeout));
             using var request = BackupRequest(endpoint, options);
             using var response = await _transport.Http.SendAsync(request, either.Token);
             if (response.StatusCode != HttpStatusCode.OK)
             {
-                var answer = await AnswerReader.ReadAsync(
-                    response, _dispatcher.Options.Time, timer: null, longest: null, either.Token);
+                var answer = await ResponseReader.ReadAsync(
+                    response, _dispatcher.Options.Time, timer: null, max: null, either.Token);
                 throw RetryPolicy.IsUnavailable(answer.Status)
                     ? new ClusterUnavailableException(answer.Failure, endpoint)
                     : new RaftClusterException(answer.Failure, endpoint);
             }
 
-            hasBegun = true;
-            using var passing = new BackupStream();
+            hasStarted = true;
+            using var validator = new BackupStream();
             await using var body = await response.Content.ReadAsStreamAsync(either.Token);
             var chunk = new byte[BackupChunk];
             while (await ReadAsync(body, chunk, silence, either.Token) is > 0 and var count)
             {
-                passing.Take(chunk.AsSpan(0, count));
+                validator.Append(chunk.AsSpan(0, count));
                 await target.WriteAsync(chunk.AsMemory(0, count), cancellation);
-                if (passing.Info is { } info)
+                if (validator.Info is { } info)
                 {
-                    progress?.Report(new BackupProgress(info, passing.Length));
+                    progress?.Report(new BackupProgress(info, validator.Length));
                 }
             }
 
-            return passing.End(DigestOf(response));
+            return validator.Complete(DigestOf(response));
         }
         catch (Exception failed) when (failed is HttpRequestException or SocketException or OperationCanceledException)
         {
             cancellation.ThrowIfCancellationRequested();
             var what = failed is not OperationCanceledException ? failed.GetBaseException().Message
-                : hasBegun ? "it fell silent"
+                : hasStarted ? "it fell silent"
                 : "it did not start in time";
             throw new ClusterUnavailableException($"No complete backup came from {endpoint.Authority}: {what}.", endpoint, failed);
         }
@@ -81,7 +81,7 @@ public partial class RaftClusterClient
 
     private static async ValueTask<int> ReadAsync(Stream body, byte[] chunk, CancellationTokenSource silence, CancellationToken cancellation)
     {
-        silence.CancelAfter(_backupSilence);
+        silence.CancelAfter(_backupIdleTimeout);
         try
         {
             var count = await body.ReadAsync(chunk, cancellation);
@@ -112,7 +112,7 @@ public partial class RaftClusterClient
         }
 
         // The node times out before the client does, so that its reason arrives.
-        var wait = options.Patience is { } stated ? Patiences.Of(stated) * 0.8 : _requests.Patience;
+        var wait = options.Patience is { } stated ? Timeouts.Of(stated) * 0.8 : _requests.Timeout;
         // A node waits an hour at most.
         request.Headers.Put("Raft-Wait", WireNames.Of(wait.TotalHours < 1 ? wait : TimeSpan.FromHours(1)));
         return request;

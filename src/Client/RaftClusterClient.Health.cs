@@ -27,10 +27,10 @@ public partial class RaftClusterClient
             }
         }
 
-        var answer = await _dispatcher.SendAsync(ReadOfNothing(options), cancellation);
-        return answer.Status is HttpStatusCode.OK
-            ? answer.Headers.Source
-            : throw new RaftClusterException(answer.Failure, endpoint: null);
+        var response = await _dispatcher.SendAsync(RowlessRead(options), cancellation);
+        return response.Status is HttpStatusCode.OK
+            ? response.Headers.Source
+            : throw new RaftClusterException(response.Failure, endpoint: null);
     }
 
     /// <summary>Makes that read at one node, once.</summary>
@@ -38,11 +38,11 @@ public partial class RaftClusterClient
     internal async Task<Source?> ProbeAtAsync(Uri endpoint, ReadOptions options, CancellationToken cancellation)
     {
         var call = _isHealthKeyForbidden
-            ? ReadOfNothing(options)
+            ? RowlessRead(options)
             : _requests.Read("kv.get", $"/v1/kv/{HealthKey}", options);
-        var answer = await _dispatcher.AskAsync(call, endpoint, cancellation);
-        return answer is { Status: HttpStatusCode.OK or HttpStatusCode.NotFound, Headers.Node: not null }
-            ? answer.Headers.Source
+        var response = await _dispatcher.SendOnceAsync(call, endpoint, cancellation);
+        return response is { Status: HttpStatusCode.OK or HttpStatusCode.NotFound, Headers.Node: not null }
+            ? response.Headers.Source
             : null;
     }
 
@@ -50,11 +50,11 @@ public partial class RaftClusterClient
     /// Builds a read that names no rows, so that a limited token may make it. A linearizable check uses an empty
     /// transaction, which needs a majority. A local check reads the node's view of the cluster.
     /// </summary>
-    private Call ReadOfNothing(ReadOptions options)
+    private Call RowlessRead(ReadOptions options)
     {
         if (options.Consistency is Consistency.Local)
         {
-            return new Call(HttpMethod.Get, "/v1/cluster") { Name = "cluster.status", Patience = options.Patience };
+            return new Call(HttpMethod.Get, "/v1/cluster") { Name = "cluster.status", Timeout = options.Patience };
         }
 
         return _requests.Read("txn", "/v1/txn", options) with

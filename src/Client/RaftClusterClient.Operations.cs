@@ -62,8 +62,8 @@ public partial class RaftClusterClient
     /// <param name="cancellation">Cancels the call.</param>
     public async Task<NodeReport> GetNodeReportAsync(Uri endpoint, TimeSpan patience, CancellationToken cancellation = default)
     {
-        var answer = await AskAsync(new Call(HttpMethod.Get, "/v1/node"), endpoint, patience, cancellation);
-        return Requests.Body(answer, ClientJson.Default.NodeReport, expected: "a node's report");
+        var response = await SendOnceAsync(new Call(HttpMethod.Get, "/v1/node"), endpoint, patience, cancellation);
+        return Requests.Body(response, ClientJson.Default.NodeReport, expected: "a node's report");
     }
 
     /// <summary>Returns one node's newest log lines, without retries.</summary>
@@ -74,16 +74,16 @@ public partial class RaftClusterClient
     public async Task<string> GetNodeLogAsync(Uri endpoint, int lines, TimeSpan patience, CancellationToken cancellation = default)
     {
         var call = new Call(HttpMethod.Get, string.Create(CultureInfo.InvariantCulture, $"/v1/node/log?lines={lines}"));
-        return Encoding.UTF8.GetString((await AskAsync(call, endpoint, patience, cancellation)).Body);
+        return Encoding.UTF8.GetString((await SendOnceAsync(call, endpoint, patience, cancellation)).Body);
     }
 
     /// <summary>Sends a call once to one node.</summary>
     /// <exception cref="RaftClusterException">The node did not respond, or returned an error.</exception>
-    private async Task<Attempt.Answered> AskAsync(Call call, Uri endpoint, TimeSpan patience, CancellationToken cancellation)
+    private async Task<Attempt.Answered> SendOnceAsync(Call call, Uri endpoint, TimeSpan timeout, CancellationToken cancellation)
     {
         ArgumentNullException.ThrowIfNull(endpoint);
-        var answer = await _dispatcher.AskAsync(call with { Patience = patience }, endpoint, cancellation);
-        return answer.Status is HttpStatusCode.OK ? answer : throw new RaftClusterException(answer.Failure, endpoint);
+        var response = await _dispatcher.SendOnceAsync(call with { Timeout = timeout }, endpoint, cancellation);
+        return response.Status is HttpStatusCode.OK ? response : throw new RaftClusterException(response.Failure, endpoint);
     }
 
     // No idempotency key is needed, because compacting twice changes nothing. The client does not retry once a node may
@@ -95,10 +95,10 @@ public partial class RaftClusterClient
     private async Task<T> PostAsync<T>(string target, string body, JsonTypeInfo<T> type, CancellationToken cancellation)
     {
         var call = new Call(HttpMethod.Post, target) { Body = Encoding.UTF8.GetBytes(body), ContentType = "application/json" };
-        var answer = await _dispatcher.SendAsync(call, cancellation);
-        return answer.Status is HttpStatusCode.OK
-            ? Requests.Body(answer, type, Outcome.Applied)
-            : throw new RaftClusterException(answer.Failure, endpoint: null);
+        var response = await _dispatcher.SendAsync(call, cancellation);
+        return response.Status is HttpStatusCode.OK
+            ? Requests.Body(response, type, Outcome.Applied)
+            : throw new RaftClusterException(response.Failure, endpoint: null);
     }
 }
 

@@ -16,7 +16,7 @@ namespace RaftCluster.Client;
 public partial class RaftClusterClient : IDisposable
 {
     private readonly Transport _transport;
-    private readonly SessionKeeper _session = new();
+    private readonly SessionTracker _session = new();
     private readonly Dispatcher _dispatcher;
     private readonly Requests _requests;
     private readonly RowCalls _kv;
@@ -41,7 +41,7 @@ public partial class RaftClusterClient : IDisposable
 
         // Validate the token up front: a line break in it would truncate requests.
         options = options with { Token = HeaderText.OrNone(options.Token, "The token") };
-        if (Patiences.Of(options.SilenceTimeout) <= TimeSpan.Zero)
+        if (Timeouts.Of(options.SilenceTimeout) <= TimeSpan.Zero)
         {
             throw new ArgumentException("SilenceTimeout is a time above zero.", nameof(options));
         }
@@ -94,7 +94,7 @@ Elections = null!;
     }
 
     /// <summary>The last known address of the leader.</summary>
-    public virtual Uri? Leader => _dispatcher.Book.Leader;
+    public virtual Uri? Leader => _dispatcher.Selector.Leader;
 
     /// <summary>Lists and changes the cluster's members.</summary>
     public ClusterMembers Members => new(_dispatcher);
@@ -292,8 +292,8 @@ Elections = null!;
     /// <param name="cancellation">Cancels the call.</param>
     public virtual async Task<ClusterStatus> GetStatusAsync(CancellationToken cancellation = default)
     {
-        var answer = await _dispatcher.SendAsync(ClusterCall.View, cancellation);
-        return Learned(answer);
+        var response = await _dispatcher.SendAsync(ClusterCall.View, cancellation);
+        return ReadStatus(response);
     }
 
     /// <summary>Returns one node's view of the cluster, without retries.</summary>
@@ -301,7 +301,7 @@ Elections = null!;
     /// <param name="patience">The timeout.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public async Task<ClusterStatus> GetNodeStatusAsync(Uri endpoint, TimeSpan patience, CancellationToken cancellation = default) =>
-        Learned(await AskAsync(ClusterCall.View, endpoint, patience, cancellation));
+        ReadStatus(await SendOnceAsync(ClusterCall.View, endpoint, patience, cancellation));
 
     /// <summary>Returns whether one node is ready to serve, without retries.</summary>
     /// <param name="endpoint">The node.</param>
@@ -310,9 +310,9 @@ Elections = null!;
     public async Task<NodeHealth> GetHealthAsync(Uri endpoint, TimeSpan patience, CancellationToken cancellation = default)
     {
         ArgumentNullException.ThrowIfNull(endpoint);
-        var call = new Call(HttpMethod.Get, "/readyz?verbose") { Patience = patience };
-        var answer = await _dispatcher.AskAsync(call, endpoint, cancellation);
-        return new NodeHealth(endpoint, answer.Status is HttpStatusCode.OK, System.Text.Encoding.UTF8.GetString(answer.Body));
+        var call = new Call(HttpMethod.Get, "/readyz?verbose") { Timeout = patience };
+        var response = await _dispatcher.SendOnceAsync(call, endpoint, cancellation);
+        return new NodeHealth(endpoint, response.Status is HttpStatusCode.OK, System.Text.Encoding.UTF8.GetString(response.Body));
     }
 
     /// <inheritdoc/>
@@ -322,10 +322,10 @@ Elections = null!;
         GC.SuppressFinalize(this);
     }
 
-    private ClusterStatus Learned(Attempt.Answered answer)
+    private ClusterStatus ReadStatus(Attempt.Answered response)
     {
-        var status = ClusterCall.Read(answer) ?? throw Requests.Malformed("a view of the cluster");
-        _dispatcher.Book.LearnMembers(status);
+        var status = ClusterCall.Read(response) ?? throw Requests.Malformed("a view of the cluster");
+        _dispatcher.Selector.LearnMembers(status);
         return status;
     }
 }

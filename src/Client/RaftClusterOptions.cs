@@ -52,8 +52,8 @@ public sealed record RaftClusterOptions
     /// </summary>
     public TimeSpan Patience
     {
-        get => StatedPatience ?? TimeSpan.FromSeconds(10);
-        init => StatedPatience = value;
+        get => SpecifiedTimeout ?? TimeSpan.FromSeconds(10);
+        init => SpecifiedTimeout = value;
     }
 
     /// <summary>
@@ -125,5 +125,5 @@ public sealed record RaftClusterOptions
     /// </summary>
     public HttpMessageHandler? Handler { get; init; }
 
-    internal TimeSpan? StatedPatience { get; init; }
+    internal TimeSpan? SpecifiedTimeout { get; init; }
 }

@@ -13,23 +13,23 @@ internal static class Addresses
     /// The maximum length of a DNS name. With its scheme and port, it must fit into 255 bytes of an encoded
     /// configuration.
     /// </summary>
-    private const int LongestName = 230;
+    private const int MaxNameLength = 230;
 
-    private const string NoPeer = "is no HOST:PORT";
-    private const string ForAll = "can't be advertised to other nodes: specify the address of one interface";
+    private const string InvalidPeerError = "is no HOST:PORT";
+    private const string WildcardError = "can't be advertised to other nodes: specify the address of one interface";
 
     /// <summary>Reads the base URL of a node: <c>http://HOST:PORT</c> or <c>https://HOST:PORT</c>, the host an IP address, <c>localhost</c>, or a DNS name.</summary>
     /// <returns>The validation error, or null.</returns>
     public static string? ReadUrl(string text, out Uri url)
     {
-        if (ReadBase(text, out url) is { } wrong)
+        if (ReadBase(text, out url) is { } error)
         {
-            return wrong;
+            return error;
         }
 
-        if (IsForAll(url.Host))
+        if (IsWildcard(url.Host))
 {
-return ForAll;
+return WildcardError;
 }
 
 if (AddressOf(url.Host) is null && !IsName(url.Host))
@@ -72,7 +72,7 @@ return null;
         var colon = text.LastIndexOf(':');
         if (colon < 1 || !ushort.TryParse(text.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out var port) || port == 0)
         {
-            return NoPeer;
+            return InvalidPeerError;
         }
 
         var host = text[..colon].ToLowerInvariant();
@@ -86,10 +86,10 @@ return null;
         }
         else
         {
-            return NoPeer;
+            return InvalidPeerError;
         }
 
-        return IsForAll(peer.Host) ? ForAll : null;
+        return IsWildcard(peer.Host) ? WildcardError : null;
     }
 
     /// <summary>Whether both addresses of a member are IP addresses, not DNS names.</summary>
@@ -98,11 +98,11 @@ return null;
     /// <summary>
     /// The endpoint on which a node listens. The arguments must have passed <see cref="CheckListen"/>.
     /// </summary>
-    /// <param name="told">The advertised host.</param>
+    /// <param name="advertisedHost">The advertised host.</param>
     /// <param name="port">The port.</param>
     /// <param name="listen">The address to listen on; null for the advertised one.</param>
-    public static IPEndPoint ListenPoint(string told, int port, IPAddress? listen) =>
-        new(listen ?? AddressOf(told) ?? throw new ArgumentException("a name, and no address to listen on", nameof(told)), port);
+    public static IPEndPoint ListenEndPoint(string advertisedHost, int port, IPAddress? listen) =>
+        new(listen ?? AddressOf(advertisedHost) ?? throw new ArgumentException("a name, and no address to listen on", nameof(advertisedHost)), port);
 
     /// <summary>
     /// Checks that the address to listen on is known. If an advertised host is a DNS name, <c>--listen</c> is required.
@@ -114,18 +114,18 @@ return null;
             : null;
 
     /// <summary>A base URL without a slash at the end.</summary>
-    public static string Show(Uri url) => url.GetLeftPart(UriPartial.Authority);
+    public static string Format(Uri url) => url.GetLeftPart(UriPartial.Authority);
 
     /// <summary>Formats a member in the syntax of the option <c>--members</c>.</summary>
-    public static string Show(Member member) =>
-        string.Create(CultureInfo.InvariantCulture, $"{member.Id}={Show(member.Url)}/{member.Peer}");
+    public static string Format(Member member) =>
+        string.Create(CultureInfo.InvariantCulture, $"{member.Id}={Format(member.Url)}/{member.Peer}");
 
     /// <summary>Whether a host is a DNS name. A host whose last label is a number is a mistyped IP address.</summary>
-    private static bool IsName(string host) => host.Length <= LongestName && Ascii.IsValid(host)
+    private static bool IsName(string host) => host.Length <= MaxNameLength && Ascii.IsValid(host)
         && Uri.CheckHostName(host) == UriHostNameType.Dns
         && !host[(host.TrimEnd('.').LastIndexOf('.') + 1)..].All(char.IsAsciiDigit);
 
-    private static bool IsForAll(string host) =>
+    private static bool IsWildcard(string host) =>
         AddressOf(host) is { } address && (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any));
 
     private static IPAddress? AddressOf(string host) 

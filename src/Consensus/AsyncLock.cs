@@ -8,27 +8,27 @@ namespace RaftCluster.Node.Consensus;
 internal sealed class AsyncLock
 #pragma warning restore CA1001
 {
-    private readonly SemaphoreSlim _one = new(1, 1);
+    private readonly SemaphoreSlim _semaphore = new(1, 1);
 
     /// <summary>Waits for the lock, which is held until the result is disposed.</summary>
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
-    public async ValueTask<Holder> TakeAsync(CancellationToken cancellation = default)
+    public async ValueTask<Holder> AcquireAsync(CancellationToken cancellation = default)
     {
-        await _one.WaitAsync(cancellation).ConfigureAwait(false);
-        return new Holder(_one);
+        await _semaphore.WaitAsync(cancellation).ConfigureAwait(false);
+        return new Holder(_semaphore);
     }
 
-    /// <summary>Like <see cref="TakeAsync"/>, but blocks the calling thread.</summary>
-    public Holder Take()
+    /// <summary>Like <see cref="AcquireAsync"/>, but blocks the calling thread.</summary>
+    public Holder Acquire()
     {
-        _one.Wait();
-        return new Holder(_one);
+        _semaphore.Wait();
+        return new Holder(_semaphore);
     }
 
     /// <summary>The lock, held; disposing of this releases it.</summary>
-    internal readonly struct Holder(SemaphoreSlim one) : IDisposable
+    internal readonly struct Holder(SemaphoreSlim semaphore) : IDisposable
     {
         /// <inheritdoc/>
-        public void Dispose() => one.Release();
+        public void Dispose() => semaphore.Release();
     }
 }

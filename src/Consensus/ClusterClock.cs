@@ -11,32 +11,32 @@ namespace RaftCluster.Node.Consensus;
 /// <para> Each clock is stored as its offset from this machine's monotonic clock. Timers, timestamps and the time zone
 /// come unchanged from the local provider. </para>
 /// </summary>
-/// <param name="own">This machine's clocks.</param>
+/// <param name="local">This machine's clocks.</param>
 /// <param name="limit">How far the clocks of two nodes may differ.</param>
-public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvider
+public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvider
 {
     /// <summary>How long a sample of another node's clock stays valid.</summary>
-    internal static readonly TimeSpan Remembered = TimeSpan.FromMinutes(5);
+    internal static readonly TimeSpan SampleLifetime = TimeSpan.FromMinutes(5);
 
     /// <summary>
     /// How long a jump must last before it is followed. The jump of a machine that was paused does last.
     /// </summary>
-    internal static readonly TimeSpan Settled = TimeSpan.FromMinutes(10);
+    internal static readonly TimeSpan JumpHoldTime = TimeSpan.FromMinutes(10);
 
     /// <summary>A small difference is corrected gradually, over this many times its length.</summary>
-    private const int Slowness = 10;
+    private const int SlewFactor = 10;
 
     /// <summary>
     /// A wall clock this close to the median is used instead of the median, because samples of other clocks are less
     /// exact.
     /// </summary>
-    private const long Close = 250 * TimeSpan.TicksPerMillisecond;
+    private const long NearMedianTicks = 250 * TimeSpan.TicksPerMillisecond;
 
     private readonly Lock _gate = new();
     private readonly Dictionary<string, Heard> _others = new(StringComparer.Ordinal);
     private readonly long _limit = limit.Ticks;
-    private long _ahead = AheadOf(own, out _);
-    private long _readAt = Steady(own);
+    private long _offset = WallOffset(local, out _);
+    private long _readAt = MonotonicTicks(local);
     private (long Ahead, long Since)? _jump;
     private long _slept;
 
@@ -48,7 +48,7 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
 
     // The confirmed time that another node reported last. A follower hears only from the leader, which hears from all
     // nodes.
-    private Heard? _told;
+    private Heard? _reported;
 
     /// <summary>
     /// Raised when the time has moved forward by more than a second, so that timers set for a time of day are late.
@@ -56,13 +56,13 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
     public event EventHandler? Advanced;
 
     /// <inheritdoc/>
-    public override long TimestampFrequency => own.TimestampFrequency;
+    public override long TimestampFrequency => local.TimestampFrequency;
 
     /// <inheritdoc/>
-    public override TimeZoneInfo LocalTimeZone => own.LocalTimeZone;
+    public override TimeZoneInfo LocalTimeZone => local.LocalTimeZone;
 
     /// <summary>This machine's wall clock, right or wrong.</summary>
-    public DateTimeOffset Wall => own.GetUtcNow();
+    public DateTimeOffset Wall => local.GetUtcNow();
 
     /// <summary>
     /// The latest time in the history. The leader keeps advancing it while this machine is suspended.
@@ -81,25 +81,25 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
     internal DateTimeOffset? Confirmed => Volatile.Read(ref _isConfirmed) ? GetUtcNow() : null;
 
     /// <inheritdoc/>
-    public override long GetTimestamp() => own.GetTimestamp();
+    public override long GetTimestamp() => local.GetTimestamp();
 
     /// <inheritdoc/>
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
-        own.CreateTimer(callback, state, dueTime, period);
+        local.CreateTimer(callback, state, dueTime, period);
 
     /// <inheritdoc/>
     public override DateTimeOffset GetUtcNow()
     {
-        var wall = AheadOf(own, out var now);
-        long ahead;
+        var wall = WallOffset(local, out var now);
+        long offset;
         bool hasAdvanced;
         lock (_gate)
         {
-            _lowest = Math.Min(_lowest, _ahead);
-            ahead = _ahead = Judge(wall, now);
+            _lowest = Math.Min(_lowest, _offset);
+            offset = _offset = ChooseOffset(wall, now);
             _readAt = Math.Max(_readAt, now);
-            hasAdvanced = ahead - _lowest > TimeSpan.TicksPerSecond;
-            _lowest = hasAdvanced ? ahead : _lowest;
+            hasAdvanced = offset - _lowest > TimeSpan.TicksPerSecond;
+            _lowest = hasAdvanced ? offset : _lowest;
         }
 
         if (hasAdvanced)
@@ -107,95 +107,95 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
             Advanced?.Invoke(this, EventArgs.Empty);
         }
 
-        return new DateTimeOffset(now + ahead, TimeSpan.Zero);
+        return new DateTimeOffset(now + offset, TimeSpan.Zero);
     }
 
     /// <summary>Records a sample of another node's clock.</summary>
     /// <param name="node">Its name.</param>
     /// <param name="clock">Its wall clock at some moment between the request and now.</param>
-    /// <param name="askedAt">When the request was sent, as a <see cref="GetTimestamp"/>.</param>
+    /// <param name="requestedAt">When the request was sent, as a <see cref="GetTimestamp"/>.</param>
     /// <param name="confirmed">Its <see cref="Confirmed"/> time; null when it reported none.</param>
     /// <returns>How far its clock is ahead of this node's cluster time.</returns>
-    internal TimeSpan Observe(string node, DateTimeOffset clock, long askedAt, DateTimeOffset? confirmed = null)
+    internal TimeSpan Observe(string node, DateTimeOffset clock, long requestedAt, DateTimeOffset? confirmed = null)
     {
-        var wall = AheadOf(own, out var now);
-        var asked = Math.Min(now, ToTicks(own, askedAt));
+        var wall = WallOffset(local, out var now);
+        var requested = Math.Min(now, ToTicks(local, requestedAt));
         lock (_gate)
         {
-            var heard = _others[node] = Hear(clock);
-            _told = confirmed is { } time ? Hear(time) : _told;
-            _isConfirmed = _isConfirmed || OthersNear(_ahead, now) + (Apart(wall, _ahead) <= _limit ? 1 : 0) >= 2;
-            return TimeSpan.FromTicks(heard.Ahead - _ahead);
+            var sample = _others[node] = ToSample(clock);
+            _reported = confirmed is { } time ? ToSample(time) : _reported;
+            _isConfirmed = _isConfirmed || OthersNear(_offset, now) + (Distance(wall, _offset) <= _limit ? 1 : 0) >= 2;
+            return TimeSpan.FromTicks(sample.Offset - _offset);
         }
 
         // Within the uncertainty of the round trip, choose the offset closest to this node's.
-        Heard Hear(DateTimeOffset said) => new(Math.Clamp(_ahead, said.UtcTicks - now, said.UtcTicks - asked), now);
+        Heard ToSample(DateTimeOffset readings) => new(Math.Clamp(_offset, readings.UtcTicks - now, readings.UtcTicks - requested), now);
     }
 
     /// <summary>How many other nodes' clocks agree with this machine's wall clock.</summary>
     internal int CountAgreeing()
     {
-        var wall = AheadOf(own, out var now);
+        var wall = WallOffset(local, out var now);
         lock (_gate)
         {
             return OthersNear(wall, now);
         }
     }
 
-    private static long AheadOf(TimeProvider own, out long now)
+    private static long WallOffset(TimeProvider local, out long now)
     {
-        now = Steady(own);
-        return own.GetUtcNow().UtcTicks - now;
+        now = MonotonicTicks(local);
+        return local.GetUtcNow().UtcTicks - now;
     }
 
-    private static long Steady(TimeProvider own) => ToTicks(own, own.GetTimestamp());
+    private static long MonotonicTicks(TimeProvider local) => ToTicks(local, local.GetTimestamp());
 
-    private static long ToTicks(TimeProvider own, long timestamp) => own.GetElapsedTime(0, timestamp).Ticks;
+    private static long ToTicks(TimeProvider local, long timestamp) => local.GetElapsedTime(0, timestamp).Ticks;
 
-    private static long Apart(long one, long other) => Math.Abs(one - other);
+    private static long Distance(long one, long other) => Math.Abs(one - other);
 
-    private int OthersNear(long ahead, long now) =>
-        _others.Values.Count(heard => heard.IsRemembered(now) && Apart(heard.Ahead, ahead) <= _limit);
+    private int OthersNear(long offset, long now) =>
+        _others.Values.Count(sample => sample.IsRecent(now) && Distance(sample.Offset, offset) <= _limit);
 
-    private long Judge(long wall, long now)
+    private long ChooseOffset(long wall, long now)
     {
-        var middle = Middle(wall, now);
-        var aim = middle is { } most && Apart(wall, most) > Math.Min(Close, _limit) ? most : wall;
-        if (Apart(aim, _ahead) <= _limit)
+        var median = MedianOffset(wall, now);
+        var target = median is { } medianOffset && Distance(wall, medianOffset) > Math.Min(NearMedianTicks, _limit) ? medianOffset : wall;
+        if (Distance(target, _offset) <= _limit)
         {
             _jump = null;
-            return middle is { } near && Apart(aim, near) < Apart(_ahead, near)
-                ? aim
-                : _ahead + Math.Clamp(aim - _ahead, -StepBy(now), StepBy(now));
+            return median is { } near && Distance(target, near) < Distance(_offset, near)
+                ? target
+                : _offset + Math.Clamp(target - _offset, -MaxSlew(now), MaxSlew(now));
         }
 
-        if ((middle is not null && !_isConfirmed) || HasSlept(aim, now))
+        if ((median is not null && !_isConfirmed) || HasSlept(target, now))
         {
-            return aim;
+            return target;
         }
 
-        if (_jump is not { } jump || Apart(aim, jump.Ahead) > _limit)
+        if (_jump is not { } jump || Distance(target, jump.Ahead) > _limit)
         {
-            _jump = jump = (aim, now);
+            _jump = jump = (target, now);
         }
 
-        return now - jump.Since < Settled.Ticks ? _ahead : aim;
+        return now - jump.Since < JumpHoldTime.Ticks ? _offset : target;
     }
 
     /// <summary>
     /// Whether the apparent jump is a standstill of this machine's monotonic clock, as shown by the operating system or
     /// by the history.
     /// </summary>
-    private bool HasSlept(long aim, long now)
+    private bool HasSlept(long target, long now)
     {
         var history = History().UtcTicks - now;
-        if (history - _ahead > _limit && aim - history > -_limit)
+        if (history - _offset > _limit && target - history > -_limit)
         {
             return true;
         }
 
         var slept = Slept().Ticks;
-        if (Apart(aim - _ahead, slept - _slept) > _limit)
+        if (Distance(target - _offset, slept - _slept) > _limit)
         {
             return false;
         }
@@ -204,18 +204,18 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
         return true;
     }
 
-    private long StepBy(long now) => Math.Max(0, now - _readAt) / Slowness;
+    private long MaxSlew(long now) => Math.Max(0, now - _readAt) / SlewFactor;
 
     /// <summary>The median offset of the nodes' wall clocks; null when there is no recent sample.</summary>
-    private long? Middle(long wall, long now)
+    private long? MedianOffset(long wall, long now)
     {
-        Span<long> said = stackalloc long[_others.Count <= 64 ? _others.Count + 1 : 0];
+        Span<long> readings = stackalloc long[_others.Count <= 64 ? _others.Count + 1 : 0];
         var count = 0;
-        foreach (var heard in _others.Values)
+        foreach (var sample in _others.Values)
         {
-            if (heard.IsRemembered(now) && count < said.Length - 1)
+            if (sample.IsRecent(now) && count < readings.Length - 1)
             {
-                said[count++] = heard.Ahead;
+                readings[count++] = sample.Offset;
             }
         }
 
@@ -224,24 +224,24 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
             return null;
         }
 
-        said[count++] = wall;
-        said[..count].Sort();
-        var earlier = said[(count - 1) / 2];
-var later = said[count / 2];
+        readings[count++] = wall;
+        readings[..count].Sort();
+        var earlier = readings[(count - 1) / 2];
+var later = readings[count / 2];
         return Math.Clamp(BreakTie(earlier, later, now), earlier, later);
     }
 
     /// <summary>Decides between the two clocks in the middle.</summary>
     private long BreakTie(long earlier, long later, long now)
     {
-        if (_told is { } told && (told.IsRemembered(now) || !_isConfirmed))
+        if (_reported is { } reported && (reported.IsRecent(now) || !_isConfirmed))
         {
-            return told.Ahead;
+            return reported.Offset;
         }
 
         if (_isConfirmed || later - earlier <= _limit)
         {
-            return _ahead;
+            return _offset;
         }
 
         // There is no evidence for either clock. History never goes back, so a time that is too early does less harm.
@@ -249,8 +249,8 @@ var later = said[count / 2];
     }
 
     [StructLayout(LayoutKind.Auto)]
-    private readonly record struct Heard(long Ahead, long At)
+    private readonly record struct Heard(long Offset, long At)
     {
-        public bool IsRemembered(long now) => now - At <= Remembered.Ticks;
+        public bool IsRecent(long now) => now - At <= SampleLifetime.Ticks;
     }
 }

@@ -122,7 +122,7 @@ StateVersion = stateVersion;
         new(Members.Where(member => member.Id != id), StateVersion) { Origin = Origin };
 
     /// <summary>This configuration with another state version.</summary>
-    public ClusterConfiguration Under(int stateVersion) => new(Members, stateVersion) { Origin = Origin };
+    public ClusterConfiguration WithStateVersion(int stateVersion) => new(Members, stateVersion) { Origin = Origin };
 
     /// <summary>The <see cref="IClusterStatus.HistoryId"/> of a cluster with this configuration.</summary>
     public ulong HistoryIdIn(ulong clusterId) => clusterId ^ Origin;

@@ -36,7 +36,7 @@ public sealed class ConsensusMeasures
     public Tally SnapshotsSent { get; } = new();
 
     /// <summary>Snapshot transfers to another node that were interrupted. Each resumes where it stopped.</summary>
-    public Tally SnapshotsBroken { get; } = new();
+    public Tally SnapshotsInterrupted { get; } = new();
 
     /// <summary>Bytes of snapshots that were sent.</summary>
     public Tally SnapshotBytesSent { get; } = new();
@@ -45,14 +45,14 @@ public sealed class ConsensusMeasures
     public Tally SnapshotsInstalled { get; } = new();
 
     /// <summary>Snapshots that were received completely and failed verification.</summary>
-    public Tally SnapshotsUnfit { get; } = new();
+    public Tally SnapshotsInvalid { get; } = new();
 
     /// <summary>How often the state hash was compared with the leader's at the same entry, and was the same.</summary>
     public Tally StatesCompared { get; } = new();
 
-    internal void Ended(Proposal answer) => Proposals[(int)EndOf(answer)].Add();
+    internal void RecordOutcome(Proposal response) => Proposals[(int)EndOf(response)].Add();
 
-    private static ProposalEnd EndOf(Proposal answer) => answer switch
+    private static ProposalEnd EndOf(Proposal response) => response switch
     {
         Proposal.Done => ProposalEnd.Done,
         Proposal.Accepted => ProposalEnd.Accepted,
@@ -61,7 +61,7 @@ public sealed class ConsensusMeasures
         Proposal.TooNew => ProposalEnd.TooNew,
         Proposal.Unknown => ProposalEnd.Unknown,
         Proposal.NoRoom => ProposalEnd.NoRoom,
-        _ => throw new StateMachine.InvariantException($"a proposal has no answer like {answer}"),
+        _ => throw new StateMachine.InvariantException($"a proposal has no answer like {response}"),
     };
 }
 

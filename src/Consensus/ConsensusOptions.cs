@@ -26,7 +26,7 @@ public sealed record ConsensusOptions
     internal Func<Member, PeerAddress> Route { get; init; } = static member => member.Peer;
 
     /// <summary>An alternative address for a node that is not at its configured one; null for none.</summary>
-    internal Func<string, PeerAddress?> Elsewhere { get; init; } = static _ => null;
+    internal Func<string, PeerAddress?> AlternativeAddress { get; init; } = static _ => null;
 
     /// <summary>Resolves a DNS name.</summary>
     internal Func<string, Task<IPAddress[]>> Resolve { get; init; } = Dns.GetHostAddressesAsync;
@@ -71,13 +71,13 @@ public sealed record ConsensusOptions
     internal int FirstStateVersion { get; init; } = FirstVersion;
 
     /// <summary>The protocols that this node speaks with the others; two nodes use the newest that both speak.</summary>
-    internal ProtocolRange Protocols { get; init; } = ProtocolRange.Own;
+    internal ProtocolRange Protocols { get; init; } = ProtocolRange.Local;
 
     /// <summary>Who decides that this node stands for election.</summary>
     public FailoverMode Failover { get; init; }
 
     /// <summary>Whether a new cluster needs all its voters to bootstrap, not only a majority.</summary>
-    public bool NeedsAllToBegin { get; init; }
+    public bool NeedsAllToBootstrap { get; init; }
 
     /// <summary>How far the clocks of two nodes may differ.</summary>
     public TimeSpan MaximumClockSkew { get; init; } = TimeSpan.FromSeconds(30);
@@ -93,7 +93,7 @@ public sealed record ConsensusOptions
     /// <summary>
     /// The maximum number of entries in flight. Proposals that arrive meanwhile are batched into the next entry.
     /// </summary>
-    public int MaximumBatchesUnderWay { get; init; } = 1;
+    public int MaximumBatchesInFlight { get; init; } = 1;
 
     /// <summary>
     /// The maximum bytes of entries in one request to a follower; each request has its own time limit.
@@ -116,20 +116,20 @@ public sealed record ConsensusOptions
     /// The bytes of log that are retained before a snapshot. A follower that lacks no more than that catches up from
     /// the log.
     /// </summary>
-    public long KeptLogBytes { get; init; } = 64 << 20;
+    public long RetainedLogBytes { get; init; } = 64 << 20;
 
     /// <summary>
     /// The free space on this node's disk, which is reported to leaders; null when it is not monitored.
     /// </summary>
-    public Func<Room>? Room { get; init; }
+    public Func<Room>? DiskSpace { get; init; }
 
     /// <summary>
-    /// Measures the free space immediately, before a large entry; null when <see cref="Room"/> is always current.
+    /// Measures the free space immediately, before a large entry; null when <see cref="DiskSpace"/> is always current.
     /// </summary>
-    public Func<Room>? RoomNow { get; init; }
+    public Func<Room>? DiskSpaceNow { get; init; }
 
     /// <summary>Whether this node's disk is low, in which case the log is compacted sooner.</summary>
-    public bool IsLow => Room is { } room && room().IsLow;
+    public bool IsLow => DiskSpace is { } space && space().IsLow;
 
     /// <summary>The maximum rate at which this node sends snapshots, to all other nodes together.</summary>
     public int SnapshotBytesPerSecond { get; init; } = 32 << 20;
@@ -138,7 +138,7 @@ public sealed record ConsensusOptions
     /// The burst size: this many bytes of snapshots are sent unthrottled, at first and after an idle period, so that a
     /// small store is not delayed.
     /// </summary>
-    public int SnapshotBytesAtOnce { get; init; } = 64 << 20;
+    public int SnapshotBurstBytes { get; init; } = 64 << 20;
 
     /// <summary>This node's consensus metrics.</summary>
     public ConsensusMeasures Measures { get; init; } = new();

@@ -39,7 +39,7 @@ public sealed record MemberStatus(
     public Member Member => Configured.Member;
 
     /// <summary>The free disk space that it reported last; null when this node does not lead.</summary>
-    public PeerRoom? Room { get; init; }
+    public PeerRoom? DiskSpace { get; init; }
 
     /// <summary>
     /// The newest entry format that it can apply, as it reported last; null if it has not reported one.
@@ -59,7 +59,7 @@ public sealed record SnapshotProgress(long Index, long Sent, long Total)
     /// <summary>
     /// Whether the receiver had too little free disk space at the last attempt. Only the receiver knows.
     /// </summary>
-    public bool LacksRoom { get; init; }
+    public bool LacksSpace { get; init; }
 }
 
 /// <summary>The free disk space that another node reports in each response to its leader.</summary>
@@ -117,7 +117,7 @@ public sealed record ConsensusStatus(
     public int StateVersion { get; init; }
 
     /// <summary>The newest entry format that this node can apply.</summary>
-    public int OwnStateVersion { get; init; }
+    public int LocalStateVersion { get; init; }
 
     /// <summary>Who decides that it stands for election.</summary>
     public FailoverMode Failover { get; init; }

@@ -6,8 +6,8 @@ namespace RaftCluster.Node.Consensus;
 internal static class ExclusionMessages
 {
     /// <summary>The message for a node that can't apply what the cluster's log may hold.</summary>
-    public static string TooNew(string node, int cluster, int own) =>
-        $"the state version of the cluster is {cluster}, and this version of {node} applies entries up to {own}: "
+    public static string TooNew(string node, int cluster, int local) =>
+        $"the state version of the cluster is {cluster}, and this version of {node} applies entries up to {local}: "
         + "start the version that it ran before, or a newer one (docs/operate/upgrade.md)";
 
     /// <summary>The message for two nodes with different histories.</summary>

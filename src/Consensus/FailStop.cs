@@ -40,7 +40,7 @@ public static class ExitCode
     public const int Removed = 9;
 
     /// <summary>The cluster does not let this node join.</summary>
-    public const int JoinRefused = 10;
+    public const int JoinRejected = 10;
 
     /// <summary>The process reached the limit of open files. Its disk is healthy, and it can be restarted.</summary>
     public const int OpenFiles = 11;
@@ -63,7 +63,7 @@ public static partial class FailStop
     /// Registers the log to flush before the process ends, because its last lines explain the failure.
     /// </summary>
     /// <param name="log">Flushes its lines when it is disposed, in bounded time.</param>
-    internal static void WriteOutFirst(IDisposable log) => Volatile.Write(ref _log, log);
+    internal static void FlushBeforeExit(IDisposable log) => Volatile.Write(ref _log, log);
 
     /// <summary>Writes one line to standard error and exits, without unwinding, finalisers or a stack trace.</summary>
     /// <param name="code">One of <see cref="ExitCode"/>.</param>

@@ -16,9 +16,9 @@ internal interface IPeerProtection
     ValueTask<Stream> ProtectAsync(Stream connection, Member to, CancellationToken token);
 
     /// <summary>Checks that a caller is the node that it claims to be.</summary>
-    /// <param name="shown">Its certificate, which a CA of the nodes has signed; null for none.</param>
+    /// <param name="certificate">Its certificate, which a CA of the nodes has signed; null for none.</param>
     /// <param name="caller">The name that it claims.</param>
     /// <param name="known">That member, as this node knows it; null when it does not know it yet.</param>
     /// <returns>The reason to reject it, or null.</returns>
-    string? Doubt(X509Certificate2? shown, string caller, Member? known);
+    string? CheckCaller(X509Certificate2? certificate, string caller, Member? known);
 }

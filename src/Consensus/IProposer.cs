@@ -9,12 +9,12 @@ public interface IProposer
     /// On a leader, the other voters whose disks are low, if the remaining voters are not a majority; otherwise empty.
     /// A write that adds data could then leave the cluster unable to commit.
     /// </summary>
-    IReadOnlyList<MemberStatus> VotersWithoutRoom => [];
+    IReadOnlyList<MemberStatus> VotersLowOnSpace => [];
 
     /// <summary>
     /// On a leader, the maximum <see cref="EntryCost"/> of a transaction that the disks can accept now.
     /// </summary>
-    long MostCost => long.MaxValue;
+    long CostLimit => long.MaxValue;
 
     /// <summary>
     /// Proposes one transaction on this node, which must be the leader. It shares its log entry with whatever else
@@ -26,13 +26,13 @@ public interface IProposer
     /// Cancelled when the caller waits no longer: the response is then <see cref="Proposal.Unknown"/> unless nothing
     /// was proposed yet.
     /// </param>
-    /// <param name="held">
-    /// Whether to defer it until <see cref="ProposeHeld"/>, so that it shares an entry with the caller's other
+    /// <param name="deferred">
+    /// Whether to defer it until <see cref="ProposeDeferred"/>, so that it shares an entry with the caller's other
     /// transactions.
     /// </param>
     /// <returns>Done, rejected, or unknown. Never throws for what the cluster does.</returns>
     ValueTask<Proposal> ProposeAsync(
-        ReadOnlyMemory<byte> transaction, Durability durability, CancellationToken cancellation, bool held = false);
+        ReadOnlyMemory<byte> transaction, Durability durability, CancellationToken cancellation, bool deferred = false);
 
     /// <summary>
     /// Ensures that transactions of a version may be proposed on this node, which must be the leader. A caller that
@@ -45,7 +45,7 @@ public interface IProposer
     ValueTask<Proposal?> AllowAsync(int version, CancellationToken cancellation) => default;
 
     /// <summary>Proposes the deferred transactions. Another caller's proposal may already have included them.</summary>
-    void ProposeHeld();
+    void ProposeDeferred();
 
     /// <summary>
     /// Forwards transactions to the leader, which proposes each separately with <see cref="Durability.Quorum"/>.
@@ -113,10 +113,10 @@ public abstract record Proposal
     /// </summary>
     /// <param name="Node">The node with that disk: the leader, or a voter that is needed for a majority.</param>
     /// <param name="Free">Its free bytes.</param>
-    /// <param name="Most">
+    /// <param name="MaxCost">
     /// The maximum <see cref="EntryCost"/> that the disk accepts; null when it is too low for any growth.
     /// </param>
-    public sealed record NoRoom(string Node, long Free, long? Most) : Proposal;
+    public sealed record NoRoom(string Node, long Free, long? MaxCost) : Proposal;
 
     /// <summary>The outcome is unknown: the entry may be in some logs, and may or may not be committed later.</summary>
     /// <param name="Why">Why there is no result, in a few words.</param>

@@ -17,20 +17,20 @@ internal sealed partial class LowPriorityThread(string name, Action run) : IDisp
     /// <summary>
     /// A thread that is woken again within this time waits as long, so that one run serves several wakes.
     /// </summary>
-    private static readonly TimeSpan _gathering = TimeSpan.FromMilliseconds(5);
+    private static readonly TimeSpan _coalescingDelay = TimeSpan.FromMilliseconds(5);
 
     private readonly Lock _starting = new();
     private readonly AutoResetEvent _woken = new(initialState: false);
     private readonly ManualResetEvent _ended = new(initialState: false);
     private Thread? _thread;
-    private volatile bool _isOver;
+    private volatile bool _isDisposed;
 
     /// <summary>Requests one more run. Requests made while the thread is busy are merged into one.</summary>
     public void Wake()
     {
         lock (_starting)
         {
-            if (_isOver)
+            if (_isDisposed)
             {
                 return;
             }
@@ -50,12 +50,12 @@ internal sealed partial class LowPriorityThread(string name, Action run) : IDisp
     {
         lock (_starting)
         {
-            if (_isOver)
+            if (_isDisposed)
             {
                 return;
             }
 
-            _isOver = true;
+            _isDisposed = true;
             if (_thread is null)
             {
                 _woken.Dispose();
@@ -78,9 +78,9 @@ internal sealed partial class LowPriorityThread(string name, Action run) : IDisp
             _ = Nice(Niceness);
         }
 
-        for (long? ended = null; _woken.WaitOne() && !_isOver; ended = Stopwatch.GetTimestamp())
+        for (long? ended = null; _woken.WaitOne() && !_isDisposed; ended = Stopwatch.GetTimestamp())
         {
-            if (ended is { } last && Stopwatch.GetElapsedTime(last) < _gathering && _ended.WaitOne(_gathering))
+            if (ended is { } last && Stopwatch.GetElapsedTime(last) < _coalescingDelay && _ended.WaitOne(_coalescingDelay))
             {
                 break;
             }

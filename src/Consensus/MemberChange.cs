@@ -45,7 +45,7 @@ public abstract record MemberChange(string Id)
 }
 
 /// <summary>Why a change of membership is rejected.</summary>
-public enum MembershipRefusal : byte
+public enum MembershipRejection : byte
 {
     /// <summary>An earlier change is not committed yet.</summary>
     ChangeInProgress = 1,
@@ -97,7 +97,7 @@ public abstract record MembershipAnswer
     /// <summary>Rejected: nothing was done.</summary>
     /// <param name="Reason">Why.</param>
     /// <param name="Detail">The same in a sentence.</param>
-    public sealed record Refused(MembershipRefusal Reason, string Detail) : MembershipAnswer;
+    public sealed record Refused(MembershipRejection Reason, string Detail) : MembershipAnswer;
 
     /// <summary>The outcome is unknown: the entry is in some logs, and may or may not be committed later.</summary>
     /// <param name="Why">Why there is no result.</param>

@@ -6,12 +6,12 @@ namespace RaftCluster.Node.Consensus;
 internal sealed class ProgressGate(long reached)
 {
     /// <summary>Fewer cancelled waiters than this are not worth a scan of the queue.</summary>
-    private const int LeastToForget = 64;
+    private const int MinCancelledToPurge = 64;
 
     private readonly Lock _gate = new();
     private readonly PriorityQueue<Waiter, long> _waiters = new();
     private long _reached = reached;
-    private int _givenUp;
+    private int _cancelled;
     private volatile bool _isAwaited;
 
     /// <summary>The number reached.</summary>
@@ -21,7 +21,7 @@ internal sealed class ProgressGate(long reached)
     public bool IsAwaited => _isAwaited;
 
     /// <summary>The number of queued waiters, including cancelled ones that are not purged yet.</summary>
-    internal int Remembered
+    internal int QueuedCount
     {
         get
         {
@@ -49,9 +49,9 @@ internal sealed class ProgressGate(long reached)
             while (_waiters.TryPeek(out var waiter, out var target) && target <= to)
             {
                 _waiters.Dequeue();
-                if (!waiter.TrySetResult() && _givenUp > 0)
+                if (!waiter.TrySetResult() && _cancelled > 0)
                 {
-                    _givenUp--;
+                    _cancelled--;
                 }
             }
 
@@ -95,7 +95,7 @@ internal sealed class ProgressGate(long reached)
         }
         catch (OperationCanceledException)
         {
-            Forget();
+            PurgeCancelled();
             throw;
         }
     }
@@ -104,11 +104,11 @@ internal sealed class ProgressGate(long reached)
     /// Counts a cancelled waiter, and purges the queue when half of it is cancelled. Their targets may never be
     /// reached.
     /// </summary>
-    private void Forget()
+    private void PurgeCancelled()
     {
         lock (_gate)
         {
-            if (++_givenUp < LeastToForget || _givenUp * 2 < _waiters.Count)
+            if (++_cancelled < MinCancelledToPurge || _cancelled * 2 < _waiters.Count)
             {
                 return;
             }
@@ -116,7 +116,7 @@ internal sealed class ProgressGate(long reached)
             var left = _waiters.UnorderedItems.Where(item => !item.Element.Task.IsCompleted).ToArray();
             _waiters.Clear();
             _waiters.EnqueueRange(left);
-            _givenUp = 0;
+            _cancelled = 0;
             _isAwaited = left.Length > 0;
         }
     }

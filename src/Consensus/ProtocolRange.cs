@@ -9,10 +9,10 @@ internal readonly record struct ProtocolRange(ushort Lowest, ushort Highest)
     public const ushort Newest = 8;
 
     /// <summary>The range that this code supports, which includes the protocols of every release.</summary>
-    public static ProtocolRange Own { get; } = new(4, Newest);
+    public static ProtocolRange Local { get; } = new(4, Newest);
 
     /// <summary>The newest protocol that both speak; null when there is none.</summary>
-    public ushort? With(ProtocolRange other) =>
+    public ushort? NewestCommon(ProtocolRange other) =>
         Math.Min(Highest, other.Highest) is var common && common >= Math.Max(Lowest, other.Lowest) ? common : null;
 
     /// <inheritdoc/>

@@ -48,7 +48,7 @@ internal sealed class SharedRound(Func<Task<long?>> round)
 
     private async Task RunAsync()
     {
-        while (Take() is { } waiting)
+        while (TakeWaiters() is { } waiting)
         {
             try
             {
@@ -61,7 +61,7 @@ internal sealed class SharedRound(Func<Task<long?>> round)
         }
     }
 
-    private TaskCompletionSource<long?>? Take()
+    private TaskCompletionSource<long?>? TakeWaiters()
     {
         lock (_gate)
         {

@@ -14,13 +14,13 @@ internal static class SystemUptime
     /// <param name="time">The monotonic clock.</param>
     public static Func<TimeSpan> Slept(TimeProvider time)
     {
-        var begun = time.GetTimestamp();
+        var started = time.GetTimestamp();
         if (!ReferenceEquals(time, TimeProvider.System) || Read() is not { } on)
         {
             return static () => TimeSpan.Zero;
         }
 
-        return () => Read() is { } now ? now - on - time.GetElapsedTime(begun) : TimeSpan.Zero;
+        return () => Read() is { } now ? now - on - time.GetElapsedTime(started) : TimeSpan.Zero;
     }
 
     /// <summary>The uptime; null where it is not available.</summary>

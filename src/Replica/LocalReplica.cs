@@ -20,7 +20,7 @@ public sealed class LocalReplica : IAsyncDisposable
     {
         _store = store;
 _wins = options.Wins;
-        _store.Changed = Tell;
+        _store.Changed = RaiseChanged;
         _sync = new Synchronizer(store, client, options.AutoSync);
     }
 
@@ -82,11 +82,11 @@ _wins = options.Wins;
 
         if (all.Count > 0)
         {
-            await _store.WriteAsync(() => Add(all), () => all.ForEach(NoteWritten), cancellation).ConfigureAwait(false);
+            await _store.WriteAsync(() => Add(all), () => all.ForEach(RecordWritten), cancellation).ConfigureAwait(false);
             _sync.WakeUploads();
         }
 
-        static void NoteWritten(ReplicaChange change) => change.Earlier?.Add(change);
+        static void RecordWritten(ReplicaChange change) => change.Earlier?.Add(change);
     }
 
     /// <summary>
@@ -103,7 +103,7 @@ _wins = options.Wins;
     /// <summary>The writes that were rejected, in the order in which they were made.</summary>
     public Task<IReadOnlyList<RefusedWrite>> RefusedAsync(CancellationToken cancellation = default) =>
         _store.ReadAsync<IReadOnlyList<RefusedWrite>>(
-            () => _store.Outbox.Refused().ConvertAll(one => new RefusedWrite(this, one.Write, one.Why, one.Changes)),
+            () => _store.Outbox.Rejected().ConvertAll(one => new RefusedWrite(this, one.Write, one.Why, one.Changes)),
             cancellation);
 
     /// <summary>Stops syncing and closes the file. Pending writes stay in it.</summary>
@@ -127,8 +127,8 @@ _wins = options.Wins;
     {
         var all = changes.ConvertAll(one => one.Earlier?.Rebase(one, _store.Rows.ShapeOf(one.Table)) ?? one);
         all.RemoveAll(static change => change.IsEmpty);
-        var rows = all.Count <= Outbox.MostRows ? ReplicaChange.ToJson(all) : null;
-        if (rows is not { Length: <= Outbox.LongestWrite })
+        var rows = all.Count <= Outbox.MaxRows ? ReplicaChange.ToJson(all) : null;
+        if (rows is not { Length: <= Outbox.MaxWriteLength })
         {
             throw new ArgumentException(
                 "A write has at most 1,000 rows and 4 MiB, bases included. Nothing was stored.", nameof(changes));
@@ -142,7 +142,7 @@ _wins = options.Wins;
         return all.Count > 0;
     }
 
-    private void Tell(IReadOnlyList<ReplicaKey> keys)
+    private void RaiseChanged(IReadOnlyList<ReplicaKey> keys)
     {
         var changed = new ReplicaChangedEventArgs(keys);
         foreach (var handler in Delegate.EnumerateInvocationList(Changed))

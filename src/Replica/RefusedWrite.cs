@@ -19,19 +19,19 @@ public sealed class RefusedWrite
     private readonly LocalReplica _replica;
     private readonly long _write;
 
-    internal RefusedWrite(LocalReplica replica, long write, Refusal refusal, List<ReplicaChange> changes)
+    internal RefusedWrite(LocalReplica replica, long write, Refusal rejection, List<ReplicaChange> changes)
     {
         _replica = replica;
 _write = write;
-Code = refusal.Code;
-Detail = refusal.Detail;
-        MayBeApplied = refusal.MayBeApplied;
+Code = rejection.Code;
+Detail = rejection.Detail;
+        MayBeApplied = rejection.MayBeApplied;
         Rows = changes.ConvertAll(change => new RefusedRow(
             change.Table,
             change.Key,
             ElementOf(change.Base),
             ElementOf(change.Value),
-            new ReplicaKey(change.Table, change.Key) == refusal.Row ? refusal.Columns : []));
+            new ReplicaKey(change.Table, change.Key) == rejection.Row ? rejection.Columns : []));
     }
 
     /// <summary>

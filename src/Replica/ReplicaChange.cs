@@ -10,7 +10,7 @@ namespace RaftCluster.Replica;
 /// </summary>
 public sealed class ReplicaChange
 {
-    private const int LongestKey = 1024;
+    private const int MaxKeyLength = 1024;
 
     private static readonly UTF8Encoding _strict = new(false, throwOnInvalidBytes: true);
 
@@ -44,9 +44,9 @@ Value = value;
     internal static string Checked(string key)
     {
         ArgumentException.ThrowIfNullOrEmpty(key);
-        return _strict.GetByteCount(key) <= LongestKey && !key.Contains('\0', StringComparison.Ordinal)
+        return _strict.GetByteCount(key) <= MaxKeyLength && !key.Contains('\0', StringComparison.Ordinal)
             ? key
-            : throw new ArgumentException($"A key has at most {LongestKey} bytes of UTF-8, and no NUL.", nameof(key));
+            : throw new ArgumentException($"A key has at most {MaxKeyLength} bytes of UTF-8, and no NUL.", nameof(key));
     }
 
     /// <summary>The changes as the <c>rows</c> of an uploaded write.</summary>

@@ -94,15 +94,15 @@ _type = type;
     {
         // Round-trip the base through the app's type, so that columns it drops or formats differently don't count as
         // changes. Deserialize again, because the app may have mutated the object it was given.
-        var stored = Own(read).Json;
+        var stored = RequireSameTable(read).Json;
         var before = new RowJson(JsonOf(ValueOf(stored)));
 var after = new RowJson(JsonOf(value));
         var changed = before.Differences(after);
 
         // The cluster compares a plain column with its base, which must therefore keep the cluster's spelling.
         var shape = _store.Rows.ShapeOf(Name);
-        var seen = new RowJson(stored).Take(changed.Where(column => shape?.IsMerged(column) == true), before);
-        return new ReplicaChange(Name, read.Key, seen.ToBytes(), seen.Take(changed, after).ToBytes())
+        var seen = new RowJson(stored).CopyColumns(changed.Where(column => shape?.IsMerged(column) == true), before);
+        return new ReplicaChange(Name, read.Key, seen.ToBytes(), seen.CopyColumns(changed, after).ToBytes())
         {
             Earlier = read.Written,
         };
@@ -110,9 +110,9 @@ var after = new RowJson(JsonOf(value));
 
     /// <summary>Creates the change that <see cref="DeleteAsync"/> makes, for use in a multi-row write.</summary>
     public ReplicaChange Delete(ReplicaRow<T> read) =>
-        new(Name, Own(read).Key, read.Json, null) { Earlier = read.Written };
+        new(Name, RequireSameTable(read).Key, read.Json, null) { Earlier = read.Written };
 
-    private ReplicaRow<T> Own(ReplicaRow<T> read)
+    private ReplicaRow<T> RequireSameTable(ReplicaRow<T> read)
     {
         ArgumentNullException.ThrowIfNull(read);
         return read.Table == Name

@@ -64,7 +64,7 @@ internal sealed class RowJson
         .Where(name => !this[name].AsSpan().SequenceEqual(other[name]))];
 
     /// <summary>Copies some columns from another row, and removes those of them that the other row lacks.</summary>
-    public RowJson Take(IEnumerable<string> names, RowJson from)
+    public RowJson CopyColumns(IEnumerable<string> names, RowJson from)
     {
         foreach (var name in names)
         {

@@ -3,8 +3,8 @@ namespace RaftCluster.Replica;
 /// <summary>The rows of a table whose keys begin with a prefix.</summary>
 internal sealed record Scope(string Table, string Prefix)
 {
-    private const int Most = 16;
-    private const int LongestTable = 128;
+    private const int Max = 16;
+    private const int MaxTableLength = 128;
 
     public string Name => $"{Table}/{Prefix}";
 
@@ -14,9 +14,9 @@ internal sealed record Scope(string Table, string Prefix)
     {
         ArgumentNullException.ThrowIfNull(scopes);
         var all = scopes.Select(Read).Distinct().ToList();
-        return all.Count <= Most
+        return all.Count <= Max
             ? all.FindAll(one => !all.Exists(other => other != one && other.Covers(one.Table, one.Prefix)))
-            : throw new ArgumentException($"A replica has at most {Most} scopes.", nameof(scopes));
+            : throw new ArgumentException($"A replica has at most {Max} scopes.", nameof(scopes));
     }
 
     /// <summary>Rejects a name that no table with rows of JSON can have.</summary>
@@ -28,7 +28,7 @@ internal sealed record Scope(string Table, string Prefix)
             throw new ArgumentException("kv has no columns to merge: a replica needs a table.", nameof(table));
         }
 
-        return table.Length is >= 1 and <= LongestTable
+        return table.Length is >= 1 and <= MaxTableLength
             && table.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '_' or '-' or '.')
                 ? table
                 : throw new ArgumentException(

@@ -66,27 +66,27 @@ internal sealed class TableShape
     /// Finds the device's current version of the row, which supplies the values of columns that were added after the
     /// row was written.
     /// </param>
-    /// <param name="isStrange">Whether the row suggests that the definition has changed.</param>
-    public byte[] Show(byte[] stored, Func<byte[]?> shown, out bool isStrange)
+    /// <param name="isMismatch">Whether the row suggests that the definition has changed.</param>
+    public byte[] Normalize(byte[] stored, Func<byte[]?> shown, out bool isMismatch)
     {
-        isStrange = Text == Absent;
+        isMismatch = Text == Absent;
         if (_columns is null)
         {
             return stored;
         }
 
         var row = new RowJson(stored);
-        if (row.Names.SequenceEqual(_columns.Keys) && _columns.All(column => column.Value.Holds(row[column.Key])))
+        if (row.Names.SequenceEqual(_columns.Keys) && _columns.All(column => column.Value.Accepts(row[column.Key])))
         {
             return stored;
         }
 
-        isStrange = true;
+        isMismatch = true;
         var before = new RowJson(shown());
 var shaped = new RowJson(null);
         foreach (var (name, column) in _columns)
         {
-            shaped[name] = column.Holds(row[name]) ? row[name] : before[name] ?? column.Default;
+            shaped[name] = column.Accepts(row[name]) ? row[name] : before[name] ?? column.Default;
         }
 
         return shaped.ToBytes();
@@ -123,7 +123,7 @@ var shaped = new RowJson(null);
 
     private sealed record Column(string Type, bool IsNullable, byte[]? Default, bool IsMerged)
     {
-        public bool Holds(byte[]? json) => json is not null && (char)json[0] switch
+        public bool Accepts(byte[]? json) => json is not null && (char)json[0] switch
         {
             'n' => IsNullable,
             '"' => Type is "string" or "any",

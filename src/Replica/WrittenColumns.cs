@@ -20,7 +20,7 @@ internal sealed class WrittenColumns
 
         if (change.Value is null)
         {
-            var last = new RowJson(change.Base).Take(_names, _values);
+            var last = new RowJson(change.Base).CopyColumns(_names, _values);
             return new ReplicaChange(change.Table, change.Key, last.ToBytes(), null);
         }
 
@@ -30,8 +30,8 @@ internal sealed class WrittenColumns
         var seen = new RowJson(change.Base);
 var value = new RowJson(change.Value);
         var changed = seen.Differences(value);
-        var rebased = seen.Take(replaced, _values).ToBytes();
-        return new ReplicaChange(change.Table, change.Key, rebased, seen.Take(changed, value).ToBytes());
+        var rebased = seen.CopyColumns(replaced, _values).ToBytes();
+        return new ReplicaChange(change.Table, change.Key, rebased, seen.CopyColumns(changed, value).ToBytes());
     }
 
     /// <summary>Records a change that was stored with this row as its base.</summary>
@@ -42,7 +42,7 @@ var value = new RowJson(change.Value);
             var value = new RowJson(change.Value);
             var changed = new RowJson(change.Base).Differences(value);
             _names.UnionWith(changed);
-            _values.Take(changed, value);
+            _values.CopyColumns(changed, value);
         }
     }
 }

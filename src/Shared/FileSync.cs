@@ -44,14 +44,14 @@ internal static partial class FileSync
         int error;
         do
         {
-            error = Call(file, dataOnly) == -1 ? Marshal.GetLastPInvokeError() : 0;
+            error = CallNativeSync(file, dataOnly) == -1 ? Marshal.GetLastPInvokeError() : 0;
         }
         while (error == Interrupted);
 
         return error;
     }
 
-    private static int Call(SafeFileHandle file, bool dataOnly)
+    private static int CallNativeSync(SafeFileHandle file, bool dataOnly)
     {
         if (!dataOnly)
         {

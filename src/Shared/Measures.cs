@@ -43,7 +43,7 @@ var unitBefore = decimal.MaxValue;
         for (text = text.Trim(' '); text.Length > 0; text = text.TrimStart(' '))
         {
             // 1h30m: each unit is smaller than the one before.
-            if (!TryTake(ref text, out var number, out var word) || UnitOf(word) is not { } unit || unit >= unitBefore)
+            if (!TryReadNumberAndUnit(ref text, out var number, out var word) || TicksPerUnit(word) is not { } unit || unit >= unitBefore)
             {
                 return false;
             }
@@ -71,7 +71,7 @@ var unitBefore = decimal.MaxValue;
     {
         bytes = 0;
         text = text.Trim(' ');
-        if (!TryTake(ref text, out var number, out var word) || text.Length > 0 || BytesOf(word) is not { } unit
+        if (!TryReadNumberAndUnit(ref text, out var number, out var word) || text.Length > 0 || BytesPerUnit(word) is not { } unit
             || number * unit > long.MaxValue || (unit == 1 && number != decimal.Truncate(number)))
         {
             return false;
@@ -82,7 +82,7 @@ var unitBefore = decimal.MaxValue;
     }
 
     /// <summary>Formats a duration in its two largest units, such as <c>24d 20h</c>.</summary>
-    public static string Show(TimeSpan time)
+    public static string Format(TimeSpan time)
     {
         (string Name, long Ticks)[] units =
         [
@@ -103,7 +103,7 @@ var unitBefore = decimal.MaxValue;
     }
 
     /// <summary>Consumes a number and the unit that follows it.</summary>
-    private static bool TryTake(ref ReadOnlySpan<char> text, out decimal number, out ReadOnlySpan<char> word)
+    private static bool TryReadNumberAndUnit(ref ReadOnlySpan<char> text, out decimal number, out ReadOnlySpan<char> word)
     {
         var digits = text.IndexOfAnyExcept(_digits);
         digits = digits < 0 ? text.Length : digits;
@@ -123,15 +123,15 @@ var unitBefore = decimal.MaxValue;
         return true;
     }
 
-    private static decimal? UnitOf(ReadOnlySpan<char> word)
+    private static decimal? TicksPerUnit(ReadOnlySpan<char> word)
     {
         if (word is "M")
         {
             return null; // A month, to some.
         }
 
-        Span<char> small = stackalloc char[12];
-        return word.ToLowerInvariant(small) is var length and > 0 ? small[..length] switch
+        Span<char> lowercase = stackalloc char[12];
+        return word.ToLowerInvariant(lowercase) is var length and > 0 ? lowercase[..length] switch
         {
             "ms" or "msec" or "millisecond" or "milliseconds" => TimeSpan.TicksPerMillisecond,
             "s" or "sec" or "secs" or "second" or "seconds" => TimeSpan.TicksPerSecond,
@@ -143,10 +143,10 @@ var unitBefore = decimal.MaxValue;
         } : null;
     }
 
-    private static decimal? BytesOf(ReadOnlySpan<char> word)
+    private static decimal? BytesPerUnit(ReadOnlySpan<char> word)
     {
-        Span<char> small = stackalloc char[8];
-        return word.ToLowerInvariant(small) is var length and >= 0 ? small[..length] switch
+        Span<char> lowercase = stackalloc char[8];
+        return word.ToLowerInvariant(lowercase) is var length and >= 0 ? lowercase[..length] switch
         {
             "" or "b" or "byte" or "bytes" => 1,
             "k" or "ki" or "kib" => 1L << 10,

@@ -17,13 +17,13 @@ internal static class PathText
     /// <summary>Checks a path that is about to be created.</summary>
     /// <param name="path">The path as the user wrote it.</param>
     /// <returns>A message that names the mistake and its fix; null for an ordinary path.</returns>
-    public static string? Doubt(string path)
+    public static string? FindMistake(string path)
     {
         foreach (var letter in path)
         {
             if (char.IsControl(letter) || char.GetUnicodeCategory(letter) is UnicodeCategory.Format)
             {
-                return $"has {Name(letter)} in it: write it without";
+                return $"has {DescribeCharacter(letter)} in it: write it without";
             }
         }
 
@@ -34,8 +34,8 @@ internal static class PathText
 
         return path switch
         {
-            [var first, ..] when OuterQuotes.Contains(first, StringComparison.Ordinal) => Outer(first),
-            [.., var last] when OuterQuotes.Contains(last, StringComparison.Ordinal) => Outer(last),
+            [var first, ..] when OuterQuotes.Contains(first, StringComparison.Ordinal) => OuterQuoteMessage(first),
+            [.., var last] when OuterQuotes.Contains(last, StringComparison.Ordinal) => OuterQuoteMessage(last),
             [var first, ..] when char.IsWhiteSpace(first) => "begins with a space: write it without",
             [.., var last] when char.IsWhiteSpace(last) => "ends with a space: write it without",
             ['~', ..] => "begins with ~, which nothing has replaced by your home folder: write the whole path",
@@ -44,12 +44,12 @@ internal static class PathText
             _ when path.StartsWith("file:", StringComparison.OrdinalIgnoreCase) => "is a URL: write the path alone",
             _ when path.Contains("://", StringComparison.Ordinal) && path is not [_, ':', ..] => "is a URL: write the path of a folder on this machine",
             [_, ':', '\\' or '/', ..] when !OperatingSystem.IsWindows() => "begins with a drive of Windows: write a path of this machine",
-            _ => Comment(path),
+            _ => FindTrailingComment(path),
         };
     }
 
     /// <summary>Escapes invisible characters for a message, such as <c>\r</c> for a carriage return.</summary>
-    public static string Show(string path) => string.Concat(path.Select(letter => letter switch
+    public static string Escape(string path) => string.Concat(path.Select(letter => letter switch
     {
         '\r' => "\\r",
         '\n' => "\\n",
@@ -58,7 +58,7 @@ internal static class PathText
         _ => letter.ToString(),
     }));
 
-    private static string Name(char letter) => letter switch
+    private static string DescribeCharacter(char letter) => letter switch
     {
         '\r' => @"a carriage return (\r, as files with Windows line ends leave it)",
         '\n' => @"a line end (\n)",
@@ -66,13 +66,13 @@ internal static class PathText
         _ => $"an invisible character (U+{(int)letter:X4})",
     };
 
-    private static string Outer(char quote) => $"has a quotation mark around it, {quote}, which would be part of the name: write it without";
+    private static string OuterQuoteMessage(char quote) => $"has a quotation mark around it, {quote}, which would be part of the name: write it without";
 
     /// <summary>
     /// Detects a trailing comment, as in <c>./data # the big disk</c>. An existing parent folder with a name like
     /// <c>disk #1</c> is accepted.
     /// </summary>
-    private static string? Comment(string path) =>
+    private static string? FindTrailingComment(string path) =>
         path.IndexOf(" #", StringComparison.Ordinal) is var at and >= 0
         && (path.IndexOfAny([Path.DirectorySeparatorChar, Path.AltDirectorySeparatorChar], at) is var end && (end < 0 || !Directory.Exists(path[..end])))
             ? "has a comment behind it (#), which would be part of the name: write it without"

@@ -48,7 +48,7 @@ internal sealed record PemFile(X509Certificate2Collection Certificates, IReadOnl
         if (number == 0 && content is [0x30, ..])
         {
             // DER, as Windows saves one certificate.
-            ReadOne(content, read);
+            ReadDer(content, read);
         }
 
         return new PemFile(read, unreadable);
@@ -79,7 +79,7 @@ internal sealed record PemFile(X509Certificate2Collection Certificates, IReadOnl
     private static bool IsCommentedOut(string line) =>
         line.TrimStart().StartsWith('#') && line.TrimStart('#', ' ', '\t').StartsWith(Begin, StringComparison.Ordinal);
 
-    private static void ReadOne(ReadOnlySpan<byte> der, X509Certificate2Collection read)
+    private static void ReadDer(ReadOnlySpan<byte> der, X509Certificate2Collection read)
     {
         try
         {

@@ -13,7 +13,7 @@ internal static class TextFile
     /// Far more than options, tokens or certificates need. The limit keeps a backup or a device that is named by
     /// mistake from filling the memory.
     /// </summary>
-    private const int MostBytes = 16 << 20;
+    private const int MaxBytes = 16 << 20;
 
     /// <summary>Reads the raw bytes of a file.</summary>
     /// <exception cref="IOException">It can't be read, is a folder, or is too long.</exception>
@@ -27,9 +27,9 @@ internal static class TextFile
             while (file.Read(content.GetSpan(4096)) is var count and > 0)
             {
                 content.Advance(count);
-                if (content.WrittenCount > MostBytes)
+                if (content.WrittenCount > MaxBytes)
                 {
-                    throw new IOException($"{path} has more than {MostBytes >> 20} MiB, and a short text file is expected");
+                    throw new IOException($"{path} has more than {MaxBytes >> 20} MiB, and a short text file is expected");
                 }
             }
 
@@ -61,7 +61,7 @@ internal static class TextFile
 
     /// <summary>Checks that the bytes are valid UTF-8.</summary>
     /// <returns>Null if they are; otherwise a message such as <c>is not UTF-8: byte 155, in line 3</c>.</returns>
-    public static string? Fault(ReadOnlySpan<byte> utf8)
+    public static string? FindUtf8Error(ReadOnlySpan<byte> utf8)
     {
         if (FirstInvalid(utf8) is not { } at)
         {

@@ -11,18 +11,18 @@ internal sealed class ByteWriter
 
     // A finished writer leaves its buffer to the next writer on the same thread. Growing a new buffer step by step
     // would allocate twice its length in garbage.
-    private const int LongestKept = 1 << 20;
+    private const int MaxReusedCapacity = 1 << 20;
 
     [ThreadStatic]
     private static ArrayBufferWriter<byte>? _spare;
 
-    private ArrayBufferWriter<byte> _buffer = Take();
+    private ArrayBufferWriter<byte> _buffer = RentBuffer();
 
     public void U8(byte value) => Next(1).U8(value);
 
-    public void U16(int value, string limit)
+    public void U16(int value, string limitMessage)
     {
-        Invariant.Holds(value is >= 0 and <= ushort.MaxValue, limit);
+        Invariant.Holds(value is >= 0 and <= ushort.MaxValue, limitMessage);
         Next(2).U16((ushort)value);
     }
 
@@ -52,22 +52,22 @@ internal sealed class ByteWriter
     public void Key(ReadOnlySpan<byte> key) => Next(SpanWriter.LengthOfKey(key.Length)).Key(key);
 
     /// <summary>Length:u16 and bytes.</summary>
-    public void ShortBytes(ReadOnlySpan<byte> bytes, int most, string limit)
+    public void ShortBytes(ReadOnlySpan<byte> bytes, int maxLength, string limitMessage)
     {
-        Invariant.Holds(bytes.Length <= most, limit);
-        U16(bytes.Length, limit);
+        Invariant.Holds(bytes.Length <= maxLength, limitMessage);
+        U16(bytes.Length, limitMessage);
         Bytes(bytes);
     }
 
     /// <summary>Length:u16 and UTF-8.</summary>
-    public void Text(string text, int most, string limit) => ShortBytes(Utf8.GetBytes(text), most, limit);
+    public void Text(string text, int maxLength, string limitMessage) => ShortBytes(Utf8.GetBytes(text), maxLength, limitMessage);
 
     /// <summary>Length:u8 and UTF-8; null is written as an empty text.</summary>
-    public void TinyText(string? text, int most, string limit)
+    public void TinyText(string? text, int maxLength, string limitMessage)
     {
-        var room = _buffer.GetSpan(1 + most);
-        Invariant.Holds(Utf8.TryGetBytes(text, room.Slice(1, most), out var length), limit);
-        room[0] = (byte)length;
+        var destination = _buffer.GetSpan(1 + maxLength);
+        Invariant.Holds(Utf8.TryGetBytes(text, destination.Slice(1, maxLength), out var length), limitMessage);
+        destination[0] = (byte)length;
         _buffer.Advance(1 + length);
     }
 
@@ -76,7 +76,7 @@ internal sealed class ByteWriter
     public byte[] End()
     {
         var written = _buffer.WrittenSpan.ToArray();
-        if (_buffer.Capacity <= LongestKept)
+        if (_buffer.Capacity <= MaxReusedCapacity)
         {
             _buffer.ResetWrittenCount();
             _spare = _buffer;
@@ -86,7 +86,7 @@ internal sealed class ByteWriter
         return written;
     }
 
-    private static ArrayBufferWriter<byte> Take()
+    private static ArrayBufferWriter<byte> RentBuffer()
     {
         var spare = _spare ?? new ArrayBufferWriter<byte>();
         _spare = null;

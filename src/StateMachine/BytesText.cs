@@ -26,11 +26,11 @@ public static class BytesText
     }
 
     /// <summary>Formats bytes for a terminal, escaping anything that could move the cursor.</summary>
-    public static string Show(ReadOnlySpan<byte> bytes) =>
-        Text(bytes) is { } text ? Show(text) : $"0x{Convert.ToHexStringLower(bytes)}";
+    public static string Format(ReadOnlySpan<byte> bytes) =>
+        Text(bytes) is { } text ? Format(text) : $"0x{Convert.ToHexStringLower(bytes)}";
 
-    /// <inheritdoc cref="Show(ReadOnlySpan{byte})"/>
-    public static string Show(string text) => text.Length == 0
+    /// <inheritdoc cref="Format(ReadOnlySpan{byte})"/>
+    public static string Format(string text) => text.Length == 0
         || text.Any(letter => char.IsWhiteSpace(letter) || char.IsControl(letter) || letter is '"' or '\\')
             ? $"\"{JavaScriptEncoder.UnsafeRelaxedJsonEscaping.Encode(text)}\""
             : text;

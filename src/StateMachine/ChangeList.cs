@@ -28,7 +28,7 @@ internal sealed class ChangeList
     public const int HeaderLength = 1 + 8 + 8 + 8 + 4;
 
     private const byte OnLease = 0xF0;
-    private const int KeptCapacity = 1 << 20;
+    private const int MaxRetainedCapacity = 1 << 20;
 
     private readonly XxHash128 _hash = new();
     private byte[] _record = new byte[1024];
@@ -40,14 +40,14 @@ internal sealed class ChangeList
 
     public void Begin(Hash128 hashBefore, long revision, long term, long index, long time)
     {
-        if (_record.Length > KeptCapacity)
+        if (_record.Length > MaxRetainedCapacity)
         {
             _record = new byte[1024];
         }
 
         _length = 0;
         _count = 0;
-        var header = new SpanWriter(Take(HeaderLength));
+        var header = new SpanWriter(Reserve(HeaderLength));
         header.U8(Format);
         header.I64(term);
         header.I64(index);
@@ -62,7 +62,7 @@ internal sealed class ChangeList
         _hash.Append(seed);
     }
 
-    public void Written(
+    public void AddWrite(
         in RowMetadata before,
         ReadOnlySpan<byte> table,
         ReadOnlySpan<byte> key,
@@ -88,13 +88,13 @@ internal sealed class ChangeList
         }
     }
 
-    public void Deleted(in RowMetadata before, ReadOnlySpan<byte> table, ReadOnlySpan<byte> key) =>
+    public void AddDelete(in RowMetadata before, ReadOnlySpan<byte> table, ReadOnlySpan<byte> key) =>
         Add(ChangeOperation.Delete, table, key, before.Revision);
 
     /// <summary>Records that all rows of a range were removed at once.</summary>
-    public void Cleared(ReadOnlySpan<byte> table, KeyRange range, TableSize size)
+    public void AddClear(ReadOnlySpan<byte> table, KeyRange range, TableSize size)
     {
-        var change = Take(
+        var change = Reserve(
             1 + 1 + table.Length + SpanWriter.LengthOfKey(range.Start.Length) + SpanWriter.LengthOfKey(range.End.Length) + 8 + 8);
         var writer = new SpanWriter(change);
         writer.U8((byte)ChangeOperation.Clear);
@@ -111,7 +111,7 @@ internal sealed class ChangeList
     }
 
     /// <summary>Marks a revision that may change no row, because it only raises the revision number.</summary>
-    public void Raised() => _record[0] = FormatOfClearings;
+    public void MarkRaised() => _record[0] = FormatOfClearings;
 
     /// <summary>Ends the transaction.</summary>
     /// <returns>The state hash after it.</returns>
@@ -126,7 +126,7 @@ internal sealed class ChangeList
 
     private void Add(ChangeOperation operation, ReadOnlySpan<byte> table, ReadOnlySpan<byte> key, long previous)
     {
-        var change = Take(1 + 1 + table.Length + SpanWriter.LengthOfKey(key.Length) + 8);
+        var change = Reserve(1 + 1 + table.Length + SpanWriter.LengthOfKey(key.Length) + 8);
         var writer = new SpanWriter(change);
         writer.U8((byte)operation);
         writer.U8((byte)table.Length);
@@ -138,7 +138,7 @@ internal sealed class ChangeList
         _count++;
     }
 
-    private Span<byte> Take(int length)
+    private Span<byte> Reserve(int length)
     {
         var end = checked(_length + length);
         if (end > _record.Length)
@@ -146,8 +146,8 @@ internal sealed class ChangeList
             Array.Resize(ref _record, (int)Math.Min(Array.MaxLength, Math.Max(end, 2L * _record.Length)));
         }
 
-        var taken = _record.AsSpan(_length, length);
+        var reserved = _record.AsSpan(_length, length);
         _length = end;
-        return taken;
+        return reserved;
     }
 }

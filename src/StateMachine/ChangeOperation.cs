@@ -14,7 +14,7 @@ public enum ChangeOperation : byte
 
     /// <summary>
     /// All rows of a range were removed at once. A reader of the change log sees a <see cref="Delete"/> for each row,
-    /// unless <see cref="IChangeWalk.ShowsRanges"/> is set.
+    /// unless <see cref="IChangeIterator.ShowsRanges"/> is set.
     /// </summary>
     Clear = 4,
 }

@@ -54,7 +54,7 @@ internal ref struct ChangeReader
     public readonly int Offset => _reader.Offset;
 
     /// <summary>Continues at an earlier value of <see cref="Offset"/>.</summary>
-    public void GoTo(int offset) => _reader = _reader.At(offset);
+    public void Seek(int offset) => _reader = _reader.At(offset);
 
     /// <summary>Reads the next change; returns false at the end.</summary>
     public bool Next()

@@ -26,7 +26,7 @@ public enum FailureKind : byte
     /// <summary>The row that should be changed does not exist.</summary>
     RowAbsent = 7,
 
-    /// <summary>The lease a row should be put on has <see cref="Leases.LeaseRecord.MostRows"/> already.</summary>
+    /// <summary>The lease a row should be put on has <see cref="Leases.LeaseRecord.MaxRows"/> already.</summary>
     LeaseFull = 8,
 
     /// <summary>A table would hold more than its definition allows.</summary>

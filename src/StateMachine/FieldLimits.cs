@@ -12,7 +12,7 @@ public static class FieldLimits
     public const int MaximumKeyLength = 1024;
 
     /// <summary>The maximum length in bytes of a long key, which equals the maximum size of an etcd request.</summary>
-    public const int LongestKey = 3 << 19;
+    public const int MaximumLongKeyLength = 3 << 19;
 
     /// <summary>The longest content type, in bytes of UTF-8.</summary>
     public const int MaximumContentTypeLength = byte.MaxValue;
@@ -29,5 +29,5 @@ public static class FieldLimits
     /// <summary>
     /// The maximum length of a range bound. The successor of the longest key is one byte longer than that key.
     /// </summary>
-    internal const int LongestBound = LongestKey + 1;
+    internal const int MaximumBoundLength = MaximumLongKeyLength + 1;
 }

@@ -22,17 +22,17 @@ internal static class Fields
         return table;
     }
 
-    public static void WriteKey(this ByteWriter writer, ReadOnlySpan<byte> key, int least = 1)
+    public static void WriteKey(this ByteWriter writer, ReadOnlySpan<byte> key, int minLength = 1)
     {
-        Invariant.Holds(key.Length >= least, "a key is within its limits");
-        Invariant.Holds(key.Length <= LongestOf(least), "a key is within its limits");
+        Invariant.Holds(key.Length >= minLength, "a key is within its limits");
+        Invariant.Holds(key.Length <= MaxLengthFor(minLength), "a key is within its limits");
         writer.Key(key);
     }
 
-    public static byte[] ReadKey(this scoped ref SpanReader reader, int least = 1)
+    public static byte[] ReadKey(this scoped ref SpanReader reader, int minLength = 1)
     {
         var key = reader.Key("key");
-        reader.Require(key.Length >= least && key.Length <= LongestOf(least), "key is beyond its limits");
+        reader.Require(key.Length >= minLength && key.Length <= MaxLengthFor(minLength), "key is beyond its limits");
         return key.ToArray();
     }
 
@@ -45,10 +45,10 @@ internal static class Fields
         this ByteWriter writer, bool first, bool second = false, bool third = false, bool fourth = false) =>
         writer.U8((byte)((first ? 1 : 0) | (second ? 2 : 0) | (third ? 4 : 0) | (fourth ? 8 : 0)));
 
-    public static byte ReadFlags(this scoped ref SpanReader reader, int known)
+    public static byte ReadFlags(this scoped ref SpanReader reader, int knownBits)
     {
         var flags = reader.U8("flags");
-        reader.Require(flags >> known == 0, "flags are unknown");
+        reader.Require(flags >> knownBits == 0, "flags are unknown");
         return flags;
     }
 
@@ -118,5 +118,5 @@ var lease = reader.I64("lease");
     }
 
     /// <summary>A key that may be empty is a range bound, which may be one byte longer than the longest key.</summary>
-    private static int LongestOf(int least) => least == 0 ? FieldLimits.LongestBound : FieldLimits.LongestKey;
+    private static int MaxLengthFor(int minLength) => minLength == 0 ? FieldLimits.MaximumBoundLength : FieldLimits.MaximumLongKeyLength;
 }

@@ -13,10 +13,10 @@ internal interface IRowChanges
     /// <summary>
     /// Retains a value until the entry is written: in memory while the entry's budget lasts, and then in a file.
     /// </summary>
-    ReadOnlyMemory<byte> Hold(ReadOnlyMemory<byte> bytes);
+    ReadOnlyMemory<byte> Retain(ReadOnlyMemory<byte> bytes);
 
     /// <summary>Retains part of a response in the same way, but for as long as it is referenced.</summary>
-    ReadOnlyMemory<byte> HoldForAnswer(ReadOnlyMemory<byte> bytes);
+    ReadOnlyMemory<byte> RetainForResponse(ReadOnlyMemory<byte> bytes);
 
     /// <summary>Begins a transaction.</summary>
     /// <param name="isLast">
@@ -52,14 +52,14 @@ internal interface IRowChanges
     TableSize SizeOf(string table, KeyRange range, KnownSize known, long revision);
 
     /// <summary>Counts the rows of a range without scanning them; null if that is not possible.</summary>
-    long? CountAtOnce(string table, KeyRange range);
+    long? CountFromIndex(string table, KeyRange range);
 
     /// <summary>Iterates over the rows of a range. Dispose the iterator before writing.</summary>
     /// <param name="table">The table's name.</param>
     /// <param name="start">The first key; empty for the first of the table.</param>
     /// <param name="end">The exclusive end; empty for no bound.</param>
     /// <param name="descending">From the last key to the first.</param>
-    IRowWalk Walk(ReadOnlySpan<byte> table, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool descending);
+    IRowIterator Scan(ReadOnlySpan<byte> table, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool descending);
 
     /// <summary>The rows listed with a lease, in order.</summary>
     List<RowId> RowsOfLease(long lease);
@@ -71,7 +71,7 @@ internal interface IRowChanges
     List<(long Lease, RowId Row)> LeasedRows(ReadOnlySpan<byte> table, KeyRange range);
 
     /// <summary>Adds a row to a lease's list, or removes it.</summary>
-    void List(long lease, in RowId row, bool listed);
+    void SetListed(long lease, in RowId row, bool listed);
 
     /// <summary>Writes the row found last.</summary>
     void Write(in RowMetadata after, ReadOnlySpan<byte> contentType, ReadOnlySpan<byte> value);
@@ -101,7 +101,7 @@ internal interface IRowChanges
     void RaiseFloor(long revision);
 
     /// <summary>Writes one of the <see cref="Notes"/>; an empty value clears it.</summary>
-    void Note(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value);
+    void WriteNote(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value);
 
     /// <inheritdoc cref="Notes.IdOffsetOf"/>
     long IdOffset { get; set; }
@@ -110,5 +110,5 @@ internal interface IRowChanges
     void SaveProgress(string name, ProgressPart part, ProgressRecord? record);
 
     /// <summary>Appends a transaction's record to the change log.</summary>
-    void Log(long revision, ReadOnlySpan<byte> record);
+    void AppendToChangeLog(long revision, ReadOnlySpan<byte> record);
 }

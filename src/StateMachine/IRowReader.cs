@@ -16,7 +16,7 @@ public interface IRowReader : IDisposable
     /// The number of storage tombstones that this thread's reads have skipped so far. The difference between two
     /// readings measures a cost. It varies between nodes, so applying an entry must never depend on it.
     /// </summary>
-    long PassedTombstones => 0;
+    long SkippedTombstones => 0;
 
     /// <summary>Reads one row as it stood at a revision.</summary>
     /// <param name="table">The table's name.</param>
@@ -38,18 +38,18 @@ public interface IRowReader : IDisposable
 
     /// <summary>Counts the rows of a range at a revision from an index, whatever their number and length.</summary>
     /// <returns>Null if there is no usable index, as for a system table or while the index is being built.</returns>
-    long? CountAtOnce(string table, KeyRange range, long revision) => null;
+    long? CountFromIndex(string table, KeyRange range, long revision) => null;
 
     /// <summary>Counts the next batch of rows of a range, so that a caller can count in steps.</summary>
     /// <param name="table">The table's name.</param>
     /// <param name="rest">The keys to count; on return, those not yet counted.</param>
     /// <param name="revision">From <see cref="OldestRevision"/> to the view's revision.</param>
-    /// <param name="most">The maximum number of rows to count.</param>
-    /// <returns>The count. Less than <paramref name="most"/> means that the range is exhausted.</returns>
-    long Count(string table, ref KeyRange rest, long revision, int most);
+    /// <param name="max">The maximum number of rows to count.</param>
+    /// <returns>The count. Less than <paramref name="max"/> means that the range is exhausted.</returns>
+    long Count(string table, ref KeyRange rest, long revision, int max);
 
     /// <summary>Reads one of the <see cref="Notes"/>; empty when there is none.</summary>
-    byte[] Note(ReadOnlySpan<byte> name) => [];
+    byte[] ReadNote(ReadOnlySpan<byte> name) => [];
 
     /// <summary>Reads a record of a subscription; null when there is none.</summary>
     ProgressRecord? ProgressOf(string name, ProgressPart part) => null;
@@ -60,17 +60,17 @@ public interface IRowReader : IDisposable
     /// <summary>How much a range holds now.</summary>
     /// <param name="table">The table's name.</param>
     /// <param name="range">The keys.</param>
-    /// <param name="mostRows">Where to stop counting.</param>
+    /// <param name="maxRows">Where to stop counting.</param>
     /// <param name="known">
     /// The range's size at an earlier revision, which can save a recount; default if unknown.
     /// </param>
-    TableSize SizeOf(string table, KeyRange range, long mostRows = long.MaxValue, KnownSize known = default)
+    TableSize SizeOf(string table, KeyRange range, long maxRows = long.MaxValue, KnownSize known = default)
     {
         var size = default(TableSize);
         foreach (var row in Range(table, range, Position.Revision))
         {
             size += new TableSize(1, row.Key.Length + row.Value.Length);
-            if (size.Rows >= mostRows)
+            if (size.Rows >= maxRows)
             {
                 break;
             }
@@ -89,10 +89,10 @@ public interface IRowReader : IDisposable
     /// </summary>
     /// <param name="table">The table's name.</param>
     /// <param name="range">The keys.</param>
-    /// <param name="together">Whether it is a <see cref="Clearing"/>, which holds only the keys of rows on
+    /// <param name="isClearing">Whether it is a <see cref="Clearing"/>, which holds only the keys of rows on
     /// leases.</param>
-    /// <param name="most">Where to stop counting.</param>
-    long MemoryToRemove(string table, KeyRange range, bool together, long most) => 0;
+    /// <param name="max">Where to stop counting.</param>
+    long MemoryToRemove(string table, KeyRange range, bool isClearing, long max) => 0;
 
     /// <summary>The names of all tables that have a row or ever had one, in the order of their lengths and then their bytes.</summary>
     IReadOnlyList<string> Tables();
@@ -105,17 +105,17 @@ public interface IRowReader : IDisposable
     /// <returns>
     /// The iterator, positioned before the first transaction; valid until it or the reader is disposed.
     /// </returns>
-    IChangeWalk Changes(ChangePlace from);
+    IChangeIterator Changes(ChangePlace from);
 
     /// <summary>
     /// The outcomes stored under idempotency keys, in the order in which they will be forgotten: by time, then by key.
     /// </summary>
     /// <param name="time">Since when, in microseconds since 1970 (UTC); 0 for all.</param>
     /// <returns>The outcomes, read lazily; valid until the reader is disposed.</returns>
-    IEnumerable<KeptOutcomeRecord> KeptSince(long time);
+    IEnumerable<KeptOutcomeRecord> OutcomesStoredSince(long time);
 
     /// <summary>The record that is stored under an idempotency key; null for none.</summary>
-    byte[]? KeptUnder(string key) => null;
+    byte[]? FindOutcomeRecord(string key) => null;
 }
 
 /// <summary>The keys of [<paramref name="Start"/>, <paramref name="End"/>), in the order of their bytes.</summary>
@@ -127,7 +127,7 @@ public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemor
     public static KeyRange All => default;
 
     /// <summary>Whether the range contains a key.</summary>
-    public bool Has(ReadOnlySpan<byte> key) =>
+    public bool Contains(ReadOnlySpan<byte> key) =>
         key.SequenceCompareTo(Start.Span) >= 0 && (End.IsEmpty || key.SequenceCompareTo(End.Span) < 0);
 
     /// <summary>Every key that begins with <paramref name="prefix"/> (all keys for an empty one).</summary>

@@ -58,7 +58,7 @@ public static class Mutant
     public const string ReadWithoutWriteBack = "read-without-write-back";
 
     /// <summary>A replica of a table without a leader that lost its disk serves reads at once.</summary>
-    public const string IncompleteCopyAnswers = "incomplete-copy-answers";
+    public const string IncompleteCopyResponses = "incomplete-copy-answers";
 
     /// <summary>
     /// A replica of a table without a leader that did not respond counts as having the write on disk.
@@ -75,7 +75,7 @@ public static class Mutant
     public const string ForgetWhileAway = "forget-deletes-while-away";
 
     /// <summary>The saved progress of a subscription has an event as delivered once its push has begun.</summary>
-    public const string ProgressBeforeAnswer = "progress-before-answer";
+    public const string ProgressBeforeResponse = "progress-before-answer";
 
     /// <summary>A new leader forgets the claims of workers.</summary>
     public const string ForgetClaims = "forget-claims";
@@ -89,10 +89,10 @@ public static class Mutant
         .. SiteMutants.All,
         .. DocumentMutants.All,
         .. UploadMutants.All,
-        ProgressBeforeAnswer, ForgetClaims, PassFailedEvent,
+        ProgressBeforeResponse, ForgetClaims, PassFailedEvent,
         .. PlacementMutants.All,
         AcknowledgeBeforeFlush, ReadWithoutBarrier, IgnoreFence, ForgetKeys, CountSnapshot, StaleContext, SkipChange, ShareRequestId,
-        ForgetVote, TruncateOnRepeat, ServeAfterDiskError, ApplyWithLocalClock, StampWithoutAsking, ReadWithoutWriteBack, IncompleteCopyAnswers,
+        ForgetVote, TruncateOnRepeat, ServeAfterDiskError, ApplyWithLocalClock, StampWithoutAsking, ReadWithoutWriteBack, IncompleteCopyResponses,
         HintsCountAsDisks, OriginOutlivesStore, AcceptFrameFromThePast, ForgetWhileAway,
     ];
 

@@ -40,7 +40,7 @@ public static class PlacementMutants
     public const string DropUndelivered = "drop-undelivered";
 
     /// <summary>Tombstones are forgotten although a member may have a hinted row.</summary>
-    public const string SweepIgnoresStrays = "sweep-ignores-strays";
+    public const string SweepIgnoresHintedRows = "sweep-ignores-strays";
 
     /// <summary>A node continues to stamp with its id after it has removed hinted rows.</summary>
     public const string OriginOutlivesPartition = "origin-outlives-partition";
@@ -49,7 +49,7 @@ public static class PlacementMutants
     public static readonly IReadOnlyList<string> All =
     [
         SwitchWithoutJoint, FillFromOne, SkipSilentSource, IgnoreNewerStep, StepBeforeSync, FenceInMemory, ReadOldOnly,
-        ShrinkWithoutFill, DiskByName, StandInCountsStrictly, DropUndelivered, SweepIgnoresStrays,
+        ShrinkWithoutFill, DiskByName, StandInCountsStrictly, DropUndelivered, SweepIgnoresHintedRows,
         OriginOutlivesPartition,
     ];
 }

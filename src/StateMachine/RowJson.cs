@@ -10,7 +10,7 @@ namespace RaftCluster.StateMachine;
 internal sealed class RowJson
 {
     private readonly ArrayBufferWriter<byte> _bytes = new(256);
-    private bool _hasBefore;
+    private bool _needsComma;
 
     /// <summary>Begins an object or an array, as a member's value or as an array's item.</summary>
     public void Begin(char bracket, string? name = null)
@@ -23,14 +23,14 @@ internal sealed class RowJson
         }
 
         Raw(bracket);
-        _hasBefore = false;
+        _needsComma = false;
     }
 
     /// <summary>Ends an object or an array.</summary>
     public void End(char bracket)
     {
         Raw(bracket);
-        _hasBefore = true;
+        _needsComma = true;
     }
 
     /// <summary>Writes an array's item.</summary>
@@ -38,7 +38,7 @@ internal sealed class RowJson
     {
         Separate();
         Text(value);
-        _hasBefore = true;
+        _needsComma = true;
     }
 
     /// <summary>Writes a member; nothing for null.</summary>
@@ -81,12 +81,12 @@ internal sealed class RowJson
         Separate();
         Text(name);
         Raw(':');
-        _hasBefore = true;
+        _needsComma = true;
     }
 
     private void Separate()
     {
-        if (_hasBefore)
+        if (_needsComma)
         {
             Raw(',');
         }

@@ -12,6 +12,6 @@ internal readonly record struct RowMetadata(long Revision, long Created, long Ve
     public bool Exists => Revision > 0;
 
     /// <summary>The metadata after a write: the next version, or the first of a new row, without a lease.</summary>
-    public RowMetadata Written(long revision) =>
+    public RowMetadata AfterWrite(long revision) =>
         Exists ? new RowMetadata(revision, Created, Version + 1) : new RowMetadata(revision, revision, 1);
 }

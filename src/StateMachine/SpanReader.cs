@@ -64,10 +64,10 @@ internal ref struct SpanReader(ReadOnlySpan<byte> source, string what)
     }
 
     /// <summary>Length:u16 and UTF-8.</summary>
-    public string Text(int most, string field)
+    public string Text(int maxLength, string field)
     {
         var text = Utf8Slice(U16(field), field);
-        Require(text.Length <= most, field, "is longer than its limit");
+        Require(text.Length <= maxLength, field, "is longer than its limit");
         return Encoding.UTF8.GetString(text);
     }
 
@@ -100,20 +100,20 @@ internal ref struct SpanReader(ReadOnlySpan<byte> source, string what)
         return new SpanReader(_source[.._offset], _what) { _offset = _offset - (int)length };
     }
 
-    public readonly void Require([DoesNotReturnIf(false)] bool condition, string otherwise)
+    public readonly void Require([DoesNotReturnIf(false)] bool condition, string message)
     {
         if (!condition)
         {
-            Fail(otherwise);
+            Fail(message);
         }
     }
 
     /// <summary>The message comes in two parts, because joining them for every field that is read would cost more than reading it.</summary>
-    private readonly void Require([DoesNotReturnIf(false)] bool condition, string field, string otherwise)
+    private readonly void Require([DoesNotReturnIf(false)] bool condition, string field, string message)
     {
         if (!condition)
         {
-            Fail($"{field} {otherwise}");
+            Fail($"{field} {message}");
         }
     }
 

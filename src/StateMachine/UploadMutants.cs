@@ -14,7 +14,7 @@ public static class UploadMutants
     public const string AllowGaps = "upload-allows-gaps";
 
     /// <summary>A replay names no rejections.</summary>
-    public const string ReplayWithoutRefusals = "upload-replays-without-refusals";
+    public const string ReplayWithoutRejections = "upload-replays-without-refusals";
 
     /// <summary>A sum takes the device's value.</summary>
     public const string SumAsValue = "upload-sum-as-value";
@@ -24,6 +24,6 @@ public static class UploadMutants
 
     /// <summary>All of them.</summary>
     public static readonly IReadOnlyList<string> All =
-        [IgnoreNumber, IgnoreHash, AllowGaps, ReplayWithoutRefusals, SumAsValue, HalfWrite];
+        [IgnoreNumber, IgnoreHash, AllowGaps, ReplayWithoutRejections, SumAsValue, HalfWrite];
 }
 #endif

@@ -124,16 +124,16 @@ public sealed class BackupSaveTests : IDisposable
         var prompt = new Prompt { Endpoints = node.Self.Url.ToString() };
         Assert.Equal(ExitCodes.Usage, await prompt.RunAsync("backup", "save", _folder.Sub("d"), "--since", _folder.Sub("absent")));
         Assert.Contains("neither a revision nor a backup", prompt.Error, StringComparison.Ordinal);
-        Assert.Equal(ExitCodes.Refused, await prompt.RunAsync("backup", "save", _folder.Sub("d"), "--since", "9"));
+        Assert.Equal(ExitCodes.Rejected, await prompt.RunAsync("backup", "save", _folder.Sub("d"), "--since", "9"));
 
         await node.PutAsync("a", "3");
         await node.SendAsync("POST", "/v1/compact", """{"revision":3}""", "Content-Type: application/json");
-        Assert.Equal(ExitCodes.Refused, await prompt.RunAsync("backup", "save", _folder.Sub("d"), "--since", File));
+        Assert.Equal(ExitCodes.Rejected, await prompt.RunAsync("backup", "save", _folder.Sub("d"), "--since", File));
         Assert.Contains("Take a full backup", prompt.Error, StringComparison.Ordinal);
 
         // The base is of another cluster.
         await BackupFiles.IncrementAsync(node.Store, 4, _folder.Sub("stranger"));
-        Assert.Equal(ExitCodes.Refused, await prompt.RunAsync("backup", "save", _folder.Sub("d"), "--since", _folder.Sub("stranger")));
+        Assert.Equal(ExitCodes.Rejected, await prompt.RunAsync("backup", "save", _folder.Sub("d"), "--since", _folder.Sub("stranger")));
         Assert.Contains("the base backup is from cluster 0123456789abcdef", prompt.Error, StringComparison.Ordinal);
         Assert.DoesNotContain(Directory.GetFiles(_folder.Path), file => Path.GetFileName(file).StartsWith('d'));
     }

@@ -144,9 +144,9 @@ public sealed class CommandTests : IAsyncLifetime
         Assert.Contains("raftctl status", none.Error, StringComparison.Ordinal);
         Assert.Equal(ExitCodes.OutcomeUnknown, await lost.RunAsync("put", "lost", "v"));
         Assert.Contains("it happens once", lost.Error, StringComparison.Ordinal);
-        Assert.Equal(ExitCodes.Refused, await big.RunAsync("put", "big", "v"));
+        Assert.Equal(ExitCodes.Rejected, await big.RunAsync("put", "big", "v"));
         Assert.Contains("what happened (too-large, HTTP 413)", big.Error, StringComparison.Ordinal);
-        Assert.Equal(ExitCodes.Refused, await old.RunAsync("get", "old", "--rev", "1"));
+        Assert.Equal(ExitCodes.Rejected, await old.RunAsync("get", "old", "--rev", "1"));
         Assert.Contains("oldest revision that can still be read is 17", old.Error, StringComparison.Ordinal);
     }
 

@@ -62,6 +62,6 @@ public sealed class CompactTests
         _ = node.Problem("POST", "/v1/compact", 400, "malformed", "not-applied");
         var prompt = new Prompt { Endpoints = node.Url };
 
-        Assert.Equal(ExitCodes.Refused, await prompt.RunAsync("compact", "--keep", "99"));
+        Assert.Equal(ExitCodes.Rejected, await prompt.RunAsync("compact", "--keep", "99"));
     }
 }

@@ -70,7 +70,7 @@ public sealed class ConflictCommandTests : IAsyncLifetime
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "needs a shell");
         const string decide = "[ \"$RAFT_TABLE/$RAFT_KEY\" = carts/b ] && exit 3; grep -c jam >/dev/null; echo '{\"items\":[\"both\"]}'";
-        Assert.Equal(ExitCodes.Refused, await _prompt.RunAsync("conflict", "watch", "carts", "--once", "--exec", decide));
+        Assert.Equal(ExitCodes.Rejected, await _prompt.RunAsync("conflict", "watch", "carts", "--once", "--exec", decide));
         Assert.Equal("a/1\twritten", _prompt.Out.TrimEnd());
         Assert.Contains("carts/b stays as it is: the command ended with exit code 3", _prompt.Error, StringComparison.Ordinal);
         Assert.Equal("""{"items":["both"]}""", (await _node.GetAsync("/v1/tables/carts/rows/a%2F1")).Text);

@@ -248,6 +248,6 @@ public sealed class DoctorTests
             KeepRevisions = ill == "too much history" ? 1000 : null,
         };
         var ahead = ill switch { "clock" when third => 4_000, "clock far" when third => 40_000, _ => 0 };
-        return new Patient(new NodeView(id, url, status, Failure: null), report, ahead, DoubtMs: 1);
+        return new Patient(new NodeView(id, url, status, Failure: null), report, ahead, UncertaintyMs: 1);
     }
 }

@@ -35,7 +35,7 @@ public sealed class EtcdOrderTests
     private static List<EtcdChange> Missing(Store there, Store here)
     {
         // All but the first values go to the file.
-        using var values = new EtcdValues(mostInMemory: 6);
+        using var values = new EtcdValues(maxInMemory: 6);
         var order = new EtcdOrder(values, long.MaxValue);
         foreach (var (key, row) in there.Rows)
         {

@@ -61,7 +61,7 @@ public sealed class ImportTests : IAsyncLifetime
         var prompt = Prompt(file);
         var code = await prompt.RunAsync(["import", "-", .. options.Split(' ', StringSplitOptions.RemoveEmptyEntries)]);
 
-        Assert.True(code == (said.EndsWith("refused", StringComparison.Ordinal) ? ExitCodes.Refused : ExitCodes.Ok), prompt.Error);
+        Assert.True(code == (said.EndsWith("refused", StringComparison.Ordinal) ? ExitCodes.Rejected : ExitCodes.Ok), prompt.Error);
         Assert.Equal(said, prompt.Out.Trim());
         Assert.Equal(rows, Rows());
     }
@@ -176,10 +176,10 @@ public sealed class ImportTests : IAsyncLifetime
         var file = string.Join('\n', Enumerable.Range(0, 100).Select(at => $$"""{"key":"{{at % 50}}","value":"v{{at / 50}}"}""").Append(tooLong));
         var (stopped, whole) = (Prompt(file), Prompt(file));
 
-        Assert.Equal(ExitCodes.Refused, await stopped.RunAsync("import", "-"));
+        Assert.Equal(ExitCodes.Rejected, await stopped.RunAsync("import", "-"));
         Assert.Contains("The row 'big' on line 101 was not written, and ended it; 100 rows were written.", stopped.Error, StringComparison.Ordinal);
 
-        Assert.Equal(ExitCodes.Refused, await whole.RunAsync("import", "-", "--skip-refused"));
+        Assert.Equal(ExitCodes.Rejected, await whole.RunAsync("import", "-", "--skip-refused"));
         Assert.Contains("The row 'big' on line 101 is left out", whole.Error, StringComparison.Ordinal);
         Assert.Equal("100 rows written, 1 refused", whole.Out.Trim());
         Assert.All(Rows().Split(' '), row => Assert.EndsWith("=v1", row, StringComparison.Ordinal));
@@ -214,7 +214,7 @@ public sealed class ImportTests : IAsyncLifetime
         var rows = new List<string>();
         await foreach (var row in new ImportReader(file, format: null).ReadAsync(TestContext.Current.CancellationToken))
         {
-            rows.Add($"{row.Line} {row.Key} {row.Value.Length} {row.Fault}");
+            rows.Add($"{row.Line} {row.Key} {row.Value.Length} {row.Error}");
         }
 
         return rows;

@@ -46,7 +46,7 @@ public sealed class InputTests : IAsyncLifetime
     [InlineData("get é", "raftctl\0get\0\xff\0", null)]
     public void A_word_that_is_not_UTF8_is_refused_and_not_changed(string words, string given, string? fault)
     {
-        var found = CommandWords.FaultOf(words.Split(' '), () => Encoding.Latin1.GetBytes(given));
+        var found = CommandWords.Validate(words.Split(' '), () => Encoding.Latin1.GetBytes(given));
 
         Assert.True(fault is null ? found is null : found!.StartsWith(fault, StringComparison.Ordinal), found);
     }
@@ -61,7 +61,7 @@ public sealed class InputTests : IAsyncLifetime
     [InlineData("http://proxy/v1/raft", null, null)]
     public void Endpoint_with_an_API_path_is_refused_and_its_earlier_rows_are_found(string endpoint, string? kind, string? said)
     {
-        var fault = EndpointPath.FaultOf(new Uri(endpoint));
+        var fault = EndpointPath.Validate(new Uri(endpoint));
 
         Assert.Equal(kind is null, fault is null);
         Assert.Contains(kind == "with keys" ? $"--prefix '{said}' --to ''" : said ?? "", fault ?? "", StringComparison.Ordinal);
@@ -119,7 +119,7 @@ public sealed class InputTests : IAsyncLifetime
 
     [Theory]
     [InlineData("exec \"$@\" put a <&-", ExitCodes.Local, "standard input is closed")]
-    [InlineData("exec \"$@\" put a </dev/zero", ExitCodes.Refused, "standard input has more than 4194304 bytes")]
+    [InlineData("exec \"$@\" put a </dev/zero", ExitCodes.Rejected, "standard input has more than 4194304 bytes")]
     [InlineData("exec \"$@\" put done v --json >/dev/full", ExitCodes.Local, "\"outcome\":\"applied\"")]
     [InlineData("exec \"$@\" get done >&-", ExitCodes.Local, "standard output is closed")]
     [InlineData("exec \"$@\" put done v >&-", ExitCodes.Ok, "")]

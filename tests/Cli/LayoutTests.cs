@@ -43,7 +43,7 @@ public sealed class LayoutTests : IDisposable
     {
         ClusterLayout.Open(new LayoutWish(_folder, null, null, null)).Save();
 
-        var refused = Assert.Throws<UpRefusedException>(() => ClusterLayout.Open(new LayoutWish(_folder, nodes, http, peer)));
+        var refused = Assert.Throws<UpRejectedException>(() => ClusterLayout.Open(new LayoutWish(_folder, nodes, http, peer)));
         Assert.Contains(said, refused.Message, StringComparison.Ordinal);
     }
 
@@ -52,7 +52,7 @@ public sealed class LayoutTests : IDisposable
     {
         File.WriteAllText(Path.Combine(_folder, "thesis.tex"), "");
 
-        _ = Assert.Throws<UpRefusedException>(() => ClusterLayout.Open(new LayoutWish(_folder, null, null, null)));
+        _ = Assert.Throws<UpRejectedException>(() => ClusterLayout.Open(new LayoutWish(_folder, null, null, null)));
         Assert.Equal(["thesis.tex"], Directory.EnumerateFileSystemEntries(_folder).Select(Path.GetFileName));
     }
 
@@ -65,20 +65,20 @@ public sealed class LayoutTests : IDisposable
     {
         File.WriteAllText(Path.Combine(_folder, "raftctl.json"), content);
 
-        var refused = Assert.Throws<UpRefusedException>(() => ClusterLayout.Open(new LayoutWish(_folder, null, null, null)));
+        var refused = Assert.Throws<UpRejectedException>(() => ClusterLayout.Open(new LayoutWish(_folder, null, null, null)));
         Assert.Contains("raftctl.json", refused.Message, StringComparison.Ordinal);
     }
 
     [Fact]
     public void A_folder_is_up_once()
     {
-        using (FolderLock.Take(_folder))
+        using (FolderLock.Acquire(_folder))
         {
-            var refused = Assert.Throws<UpRefusedException>(() => FolderLock.Take(_folder));
+            var refused = Assert.Throws<UpRejectedException>(() => FolderLock.Acquire(_folder));
             Assert.Contains("in use by another", refused.Message, StringComparison.Ordinal);
         }
 
-        FolderLock.Take(_folder).Dispose();
+        FolderLock.Acquire(_folder).Dispose();
     }
 
     [Fact]
@@ -90,16 +90,16 @@ public sealed class LayoutTests : IDisposable
         var layout = new ClusterLayout(
             _folder, "c", [new NodePlace("n1", new Uri($"http://127.0.0.1:{port}"), "127.0.0.1:1", _folder)]);
 
-        var refused = Assert.Throws<UpRefusedException>(() => Ports.MustBeFree(layout));
+        var refused = Assert.Throws<UpRejectedException>(() => Ports.MustBeFree(layout));
         Assert.Contains($"port {port}, which n1 needs", refused.Message, StringComparison.Ordinal);
     }
 
     [Fact]
     public void A_node_that_keeps_dying_is_started_ever_later_up_to_a_bound()
     {
-        Assert.Equal(TimeSpan.FromMilliseconds(200), NodeKeeper.PauseBefore(0));
-        Assert.Equal(TimeSpan.FromMilliseconds(200), NodeKeeper.PauseBefore(1));
-        Assert.Equal(TimeSpan.FromMilliseconds(800), NodeKeeper.PauseBefore(3));
-        Assert.Equal(TimeSpan.FromSeconds(10), NodeKeeper.PauseBefore(1_000));
+        Assert.Equal(TimeSpan.FromMilliseconds(200), NodeSupervisor.PauseBefore(0));
+        Assert.Equal(TimeSpan.FromMilliseconds(200), NodeSupervisor.PauseBefore(1));
+        Assert.Equal(TimeSpan.FromMilliseconds(800), NodeSupervisor.PauseBefore(3));
+        Assert.Equal(TimeSpan.FromSeconds(10), NodeSupervisor.PauseBefore(1_000));
     }
 }

@@ -33,7 +33,7 @@ public sealed class LeadershipTests : IAsyncLifetime
         _ = _node.Problem("POST", "/v1/cluster/leader", 409, "leader-not-changed", "not-applied");
         var prompt = Prompt();
 
-        Assert.Equal(ExitCodes.Refused, await prompt.RunAsync("leader", "transfer", "n2"));
+        Assert.Equal(ExitCodes.Rejected, await prompt.RunAsync("leader", "transfer", "n2"));
         Assert.Contains("what happened", prompt.Error, StringComparison.Ordinal);
         Assert.Single(Bodies("/v1/cluster/leader"));
     }

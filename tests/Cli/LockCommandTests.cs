@@ -132,7 +132,7 @@ public sealed class LockCommandTests : IAsyncLifetime
             "lock", "jobs", "--owner", "me", "--", "sh", "-c",
             $"trap 'exit 9' TERM; echo > {folder}/begun; while :; do sleep 0.05; done");
         await AppearsAsync(Path.Combine(folder.FullName, "begun"));
-        signals.Tell(PosixSignal.SIGTERM);
+        signals.Publish(PosixSignal.SIGTERM);
         await stop.CancelAsync();
 
         Assert.Equal(9, await running);
@@ -166,7 +166,7 @@ public sealed class LockCommandTests : IAsyncLifetime
         }
         else
         {
-            signals.Tell(PosixSignal.SIGTERM);
+            signals.Publish(PosixSignal.SIGTERM);
         }
 
         Assert.Equal(isLost ? ExitCodes.LockLost : 128 + Posix.SIGTERM, await running);

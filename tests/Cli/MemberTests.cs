@@ -49,11 +49,11 @@ public sealed class MemberTests
     }
 
     [Theory]
-    [InlineData(409, "would-lose-quorum", ExitCodes.Refused)]
-    [InlineData(409, "member-exists", ExitCodes.Refused)]
-    [InlineData(409, "address-taken", ExitCodes.Refused)]
-    [InlineData(409, "too-many-members", ExitCodes.Refused)]
-    [InlineData(400, "malformed", ExitCodes.Refused)]
+    [InlineData(409, "would-lose-quorum", ExitCodes.Rejected)]
+    [InlineData(409, "member-exists", ExitCodes.Rejected)]
+    [InlineData(409, "address-taken", ExitCodes.Rejected)]
+    [InlineData(409, "too-many-members", ExitCodes.Rejected)]
+    [InlineData(400, "malformed", ExitCodes.Rejected)]
     [InlineData(404, "no-such-member", ExitCodes.NotFound)]
     public async Task A_refusal_has_its_name_and_its_exit_code(int status, string code, int exitCode)
     {
@@ -90,7 +90,7 @@ public sealed class MemberTests
         var prompt = new Prompt { Endpoints = node.Url };
 
         Assert.Equal(
-            ExitCodes.Refused,
+            ExitCodes.Rejected,
             await prompt.RunAsync("member", "replace", "n1", "n2", "http://127.0.0.1:3", "127.0.0.1:4", "--within", "1ms"));
         Assert.Contains("nothing was removed", prompt.Error, StringComparison.Ordinal);
         Assert.DoesNotContain(node.Requests, asked => asked.Line.StartsWith("DELETE", StringComparison.Ordinal));

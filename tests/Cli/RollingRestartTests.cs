@@ -86,7 +86,7 @@ public sealed class RollingRestartTests : IAsyncLifetime
         _leader = state == "leaderless" ? "" : _leader;
         var prompt = Prompt();
 
-        Assert.Equal(ExitCodes.Refused, await prompt.RunAsync("rolling-restart", "--exec", Exec, "--yes", "--skip", state == "learner" ? "n3" : "n1"));
+        Assert.Equal(ExitCodes.Rejected, await prompt.RunAsync("rolling-restart", "--exec", Exec, "--yes", "--skip", state == "learner" ? "n3" : "n1"));
 
         Assert.Contains($"n2 can't be restarted now: {(state == "leaderless" ? "nobody leads" : why)}", prompt.Error, StringComparison.Ordinal);
         Assert.Contains("continues from here", prompt.Error, StringComparison.Ordinal);
@@ -144,7 +144,7 @@ public sealed class RollingRestartTests : IAsyncLifetime
 
         var prompt = Prompt();
 
-        Assert.Equal(ExitCodes.Refused, await prompt.RunAsync("rolling-restart", "--exec", Exec, "--yes"));
+        Assert.Equal(ExitCodes.Rejected, await prompt.RunAsync("rolling-restart", "--exec", Exec, "--yes"));
 
         Assert.Contains("n2 can't be drained: ", prompt.Error, StringComparison.Ordinal);
         Assert.Empty(Happened());

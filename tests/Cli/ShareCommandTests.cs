@@ -9,7 +9,7 @@ public sealed class ShareCommandTests
 
     [Theory]
     [InlineData(Sum, 0, ExitCodes.Ok, null)]
-    [InlineData(Sum, 3, ExitCodes.Refused, "the column n is a sum")]
+    [InlineData(Sum, 3, ExitCodes.Rejected, "the column n is a sum")]
     [InlineData("[]", 0, ExitCodes.Ok, null)]
     [InlineData("[]", 3, ExitCodes.Ok, "the rows of t have no times yet")]
     public async Task One_list_of_tables_decides_refusal_and_warning(string columns, int rows, int code, string? said)

@@ -174,7 +174,7 @@ public sealed class SlipTests : IAsyncLifetime
 
         var (code, _, error) = await RunAsync("add n 1");
 
-        Assert.Equal(ExitCodes.Refused, code);
+        Assert.Equal(ExitCodes.Rejected, code);
         Assert.Contains("5 with a line end", error, StringComparison.Ordinal);
     }
 

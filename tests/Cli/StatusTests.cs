@@ -72,7 +72,7 @@ public sealed class StatusTests
         _ = one.Problem("GET", "/v1/cluster", 401, "unauthenticated", "not-applied");
         var prompt = new Prompt { Endpoints = one.Url };
 
-        Assert.Equal(ExitCodes.Refused, await prompt.RunAsync(words));
+        Assert.Equal(ExitCodes.Rejected, await prompt.RunAsync(words));
         Assert.Contains("--token-file", prompt.Error, StringComparison.Ordinal);
         Assert.DoesNotContain("raftctl up", prompt.Error, StringComparison.Ordinal);
     }

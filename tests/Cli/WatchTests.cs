@@ -54,7 +54,7 @@ public sealed class WatchTests : IAsyncLifetime
         _ = _node.Problem("GET", "/v1/changes?from=3", 410, "compacted", "not-applied", ",\"oldestRevision\":7");
         var prompt = Prompt();
 
-        Assert.Equal(ExitCodes.Refused, await prompt.RunAsync("watch", "--from", "3"));
+        Assert.Equal(ExitCodes.Rejected, await prompt.RunAsync("watch", "--from", "3"));
         Assert.Contains("The oldest revision that can still be read is 7.", prompt.Error, StringComparison.Ordinal);
     }
 

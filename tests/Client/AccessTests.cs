@@ -64,12 +64,12 @@ public sealed class AccessTests : IDisposable
         using var bare = Certificate("CN=127.0.0.1", authority, null);
         var trust = new ServerTrust(() => new X509Certificate2Collection(authority));
 
-        Assert.Null(trust.Why("127.0.0.1", named, null, SslPolicyErrors.RemoteCertificateChainErrors));
-        Assert.Null(trust.Why("n1.example", named, null, SslPolicyErrors.None));
-        Assert.All((X509Certificate2[])[other, bare], shown => Assert.Contains("does not name 127.0.0.1", trust.Why("127.0.0.1", shown, null, SslPolicyErrors.None), StringComparison.Ordinal));
+        Assert.Null(trust.ValidationError("127.0.0.1", named, null, SslPolicyErrors.RemoteCertificateChainErrors));
+        Assert.Null(trust.ValidationError("n1.example", named, null, SslPolicyErrors.None));
+        Assert.All((X509Certificate2[])[other, bare], shown => Assert.Contains("does not name 127.0.0.1", trust.ValidationError("127.0.0.1", shown, null, SslPolicyErrors.None), StringComparison.Ordinal));
         using var stranger = Certificate("CN=others", null, null);
-        Assert.Contains("by no authority", new ServerTrust(() => new X509Certificate2Collection(stranger)).Why("127.0.0.1", named, null, SslPolicyErrors.None), StringComparison.Ordinal);
-        Assert.NotNull(new ServerTrust(null).Why("127.0.0.1", named, null, SslPolicyErrors.RemoteCertificateChainErrors));
+        Assert.Contains("by no authority", new ServerTrust(() => new X509Certificate2Collection(stranger)).ValidationError("127.0.0.1", named, null, SslPolicyErrors.None), StringComparison.Ordinal);
+        Assert.NotNull(new ServerTrust(null).ValidationError("127.0.0.1", named, null, SslPolicyErrors.RemoteCertificateChainErrors));
     }
 
     [Fact]

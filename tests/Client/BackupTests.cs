@@ -21,10 +21,10 @@ public sealed class BackupTests
         using var stream = new BackupStream();
         foreach (var piece in bytes.Chunk(size))
         {
-            stream.Take(piece);
+            stream.Append(piece);
         }
 
-        var result = stream.End(SHA256.HashData(bytes));
+        var result = stream.Complete(SHA256.HashData(bytes));
         Assert.Equal((bytes.Length, "n2", 1, "full"), (result.Bytes, result.Info.Node, result.Info.Epoch, result.Info.Kind));
         Assert.Equal(SHA256.HashData(bytes), result.Sha256.ToArray());
         Assert.Equal(result.Info, BackupInfo.Read(new MemoryStream(bytes)) with { Files = result.Info.Files });
@@ -113,10 +113,10 @@ public sealed class BackupTests
         using var stream = new BackupStream();
         foreach (var piece in pieces)
         {
-            stream.Take(piece);
+            stream.Append(piece);
         }
 
-        return stream.End(digest);
+        return stream.Complete(digest);
     }
 
     private static async Task<byte[]> BytesAsync()

@@ -48,14 +48,14 @@ public sealed class BlockingCallTests : NodeTests
         {
             TokenProvider = _ =>
             {
-                renewed.TrySetResult(BlockingCalls.IsOn && !Thread.CurrentThread.IsThreadPoolThread);
+                renewed.TrySetResult(BlockingCalls.IsEnabled && !Thread.CurrentThread.IsThreadPoolThread);
                 return default;
             },
         });
 
         // Its first renewal is due in a second.
         var granted = TimeProvider.System.GetTimestamp() - (1199 * TimeProvider.System.TimestampFrequency);
-        using var keeper = new LeaseKeeper(client.Leases, lease.Id, Hour, granted, session: null);
+        using var keeper = new LeaseRenewer(client.Leases, lease.Id, Hour, granted, session: null);
 
         Assert.True(await renewed.Task.WaitAsync(Cancellation));
     }
@@ -87,7 +87,7 @@ public sealed class BlockingCallTests : NodeTests
             {
                 if (Volatile.Read(ref isProbing))
                 {
-                    probed.TrySetResult(BlockingCalls.IsOn && !Thread.CurrentThread.IsThreadPoolThread);
+                    probed.TrySetResult(BlockingCalls.IsEnabled && !Thread.CurrentThread.IsThreadPoolThread);
                 }
 
                 return default;
@@ -96,7 +96,7 @@ public sealed class BlockingCallTests : NodeTests
         using var transport = new Transport(options);
         var monitor = new NodeMonitor(options, transport.Http, transport);
         using var request = new HttpRequestMessage(HttpMethod.Get, new Uri(Url, "/readyz"));
-        using var timer = new AttemptTimer(monitor, Url, new(Hour, Hour, LeavesSilentNode: false), Cancellation);
+        using var timer = new AttemptTimer(monitor, Url, new(Hour, Hour, AbandonsSilentNode: false), Cancellation);
         using var response = OnThisThread(() => transport.SendAsync(request, Url, timer));
         Volatile.Write(ref isProbing, true);
 
@@ -140,8 +140,8 @@ public sealed class BlockingCallTests : NodeTests
 
         void Renew()
         {
-            started.SetResult(BlockingCalls.IsOn);
-            if (BlockingCalls.IsOn)
+            started.SetResult(BlockingCalls.IsEnabled);
+            if (BlockingCalls.IsEnabled)
             {
                 release.GetAwaiter().GetResult();
             }

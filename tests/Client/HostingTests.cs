@@ -149,8 +149,8 @@ public sealed class HostingTests
 
         // It has always been taken, so a service that has it goes on.
         Assert.True(new SettingsValidation().Validate(null, settings).Succeeded);
-        Assert.Equal(["Patience is 30 days; 30 seconds are written 00:00:30"], SettingsTimes.Doubtful(settings));
-        Assert.Equal(SettingsTimes.Longest, settings.ToUncheckedOptions().Patience);
+        Assert.Equal(["Patience is 30 days; 30 seconds are written 00:00:30"], SettingsTimes.Warnings(settings));
+        Assert.Equal(SettingsTimes.MaxDuration, settings.ToUncheckedOptions().Patience);
 
         settings.ConnectTimeout = TimeSpan.FromDays(30);
         Assert.Contains("ConnectTimeout is 30 days; 30 seconds are written 00:00:30", new SettingsValidation().Validate(null, settings).FailureMessage, StringComparison.Ordinal);

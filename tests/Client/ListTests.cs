@@ -73,7 +73,7 @@ public sealed class ListTests : IDisposable
     [Fact]
     public async Task Rows_that_are_long_come_in_smaller_pages()
     {
-        var row = $$"""{"key":"a","value":"{{new string('x', PageSizes.LongestAnswer)}}","revision":3,"version":1}""";
+        var row = $$"""{"key":"a","value":"{{new string('x', PageSizes.MaxResponseLength)}}","revision":3,"version":1}""";
         using var client = _script
             .Json(200, $$"""{"revision":9,"items":[{{row}}]}""")
             .Json(200, """{"revision":9,"items":[{"key":"a","value":"x","revision":3,"version":1}],"next":"t"}""")

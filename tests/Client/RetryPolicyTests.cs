@@ -63,7 +63,7 @@ public sealed class RetryPolicyTests
         Assert.All(Enum.GetValues<CallKind>(), kind =>
         {
             Assert.Equal(Verdict.Retry, RetryPolicy.Decide(kind, attempt));
-            Assert.False(RetryPolicy.LeavesOpen(kind, attempt));
+            Assert.False(RetryPolicy.MayHaveApplied(kind, attempt));
         });
     }
 
@@ -75,8 +75,8 @@ public sealed class RetryPolicyTests
         Assert.Equal(Verdict.Retry, RetryPolicy.Decide(CallKind.Read, attempt));
         Assert.Equal(Verdict.Unknown, RetryPolicy.Decide(CallKind.Write, attempt));
         Assert.Equal(Verdict.Retry, RetryPolicy.Decide(CallKind.RepeatableWrite, attempt));
-        Assert.False(RetryPolicy.LeavesOpen(CallKind.Read, attempt));
-        Assert.True(RetryPolicy.LeavesOpen(CallKind.RepeatableWrite, attempt));
+        Assert.False(RetryPolicy.MayHaveApplied(CallKind.Read, attempt));
+        Assert.True(RetryPolicy.MayHaveApplied(CallKind.RepeatableWrite, attempt));
     }
 
     [Fact]

@@ -125,7 +125,7 @@ internal sealed class Script : HttpMessageHandler
     internal sealed record Asked(string Method, string Host, string Target, IReadOnlyDictionary<string, string> Headers, HttpContent? Content)
     {
         /// <summary>What was sent, or would have been.</summary>
-        internal string Body { get; } = Content is NotedContent noted ? Encoding.UTF8.GetString(noted.Bytes.Span) : "";
+        internal string Body { get; } = Content is TrackedContent noted ? Encoding.UTF8.GetString(noted.Bytes.Span) : "";
 
         internal string? ContentType => Content?.Headers.ContentType?.ToString();
 

@@ -66,7 +66,7 @@ public sealed class SessionTests : IDisposable
     [Fact]
     public async Task Tokens_observed_at_once_leave_the_newest()
     {
-        var keeper = new SessionKeeper();
+        var keeper = new SessionTracker();
         await Parallel.ForAsync(0, 1_000, Cancellation, (revision, _) =>
         {
             keeper.Observe($"token-{revision}", revision, advances: true);

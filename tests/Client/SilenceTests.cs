@@ -141,7 +141,7 @@ public sealed class SilenceTests : NodeTests
         var time = new VirtualTime(jumps: false);
         using var http = new HttpMessageInvoker(new Interceptor(_ => Task.Delay(Timeout.Infinite, Cancellation)));
         var monitor = new NodeMonitor(new() { Endpoints = [Script.N1, Script.N2], Time = time }, http);
-        var limits = new AttemptLimits(TimeSpan.FromSeconds(10), Patiences.Endless, LeavesSilentNode: true);
+        var limits = new AttemptLimits(TimeSpan.FromSeconds(10), Timeouts.Endless, AbandonsSilentNode: true);
         using var timer = new AttemptTimer(monitor, Script.N1, limits, Cancellation);
         timer.Sent(1 << 20);
         time.Advance(TimeSpan.FromSeconds(8));

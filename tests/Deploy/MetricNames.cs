@@ -13,7 +13,7 @@ internal static partial class MetricNames
         .. NodeFeatures.AllSeries.Where(series => series.Kind != SeriesKind.Histogram).Select(series => series.Name),
         .. NodeFeatures.AllSeries.Where(series => series.Kind == SeriesKind.Histogram)
             .SelectMany(series => new[] { "", "_bucket", "_sum", "_count" }.Select(part => series.Name + part)),
-        .. Series.OfTheLibrary.Select(series => series.Name),
+        .. Series.LibrarySeries.Select(series => series.Name),
         .. RecordName().Matches(File.ReadAllText(Path.Combine(Repository.Root, "deploy/prometheus/rules/recording.yml"))).Select(match => match.Groups[1].Value),
     ];
 

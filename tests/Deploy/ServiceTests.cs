@@ -21,7 +21,7 @@ public sealed partial class ServiceTests
     public void Service_is_not_started_again_after_what_somebody_must_look_at()
     {
         // As raftctl's up has it; after a failed disk too, for what the kernel shows then may never have been written.
-        var hopeless = Enumerable.Range(1, 20).Where(ProcessEnd.IsHopeless).Append(ExitCode.Disk).Append(ExitCode.JoinRefused).Order();
+        var hopeless = Enumerable.Range(1, 20).Where(ProcessEnd.IsPermanent).Append(ExitCode.Disk).Append(ExitCode.JoinRejected).Order();
         Assert.Equal(string.Join(' ', hopeless), Value("RestartPreventExitStatus"));
         Assert.Equal("on-failure", Value("Restart"));
     }

@@ -71,7 +71,7 @@ public sealed partial class ApiPageTests
         var names = typeof(HeaderNames).GetFields(BindingFlags.Public | BindingFlags.Static)
             .Where(field =>
                 field.Name is not (nameof(HeaderNames.Prefix) or nameof(HeaderNames.ForwardedBy) or nameof(
-                    HeaderNames.FromSite) or nameof(HeaderNames.Caller) or nameof(HeaderNames.ForwardRefused)))
+                    HeaderNames.FromSite) or nameof(HeaderNames.Caller) or nameof(HeaderNames.ForwardRejected)))
             .Select(field => (string)field.GetValue(null)!);
         var rows = _page.Rows().Where(row => row.Length == 3).ToList();
 

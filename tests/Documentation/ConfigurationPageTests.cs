@@ -104,7 +104,7 @@ public sealed partial class ConfigurationPageTests
             .. value is null ? (string[])[] : [$"--{name}={value}"],
         ];
         return OptionReader.Read(arguments, new Hashtable()) is OptionsRead.Sound read
-            ? read.Options with { StatedValues = [], Stated = StatedOptions.All, Members = [], StatedMembers = null, StatedAddresses = [], SnapshotAtOnce = 0, Warnings = [] }
+            ? read.Options with { SpecifiedValues = [], Specified = StatedOptions.All, Members = [], SpecifiedMembers = null, SpecifiedAddresses = [], SnapshotBurst = 0, Warnings = [] }
             : null;
     }
 

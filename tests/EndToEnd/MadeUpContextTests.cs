@@ -31,7 +31,7 @@ public sealed class MadeUpContextTests : ClusterTests
 
     private static byte[] Checked(byte[] bytes, long table)
     {
-        var seed = (long)XxHash3.HashToUInt64(CopyKey.Of(table, "k"u8));
+        var seed = (long)XxHash3.HashToUInt64(StorageKeys.Of(table, "k"u8));
         return [.. bytes, .. BitConverter.GetBytes((uint)XxHash3.HashToUInt64(bytes, seed))];
     }
 }

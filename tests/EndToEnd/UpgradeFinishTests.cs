@@ -28,7 +28,7 @@ public sealed class UpgradeFinishTests
         var node = cluster.Nodes[0];
         _ = await node.Client.PutAsync("a", "1");
         Assert.Contains("3 of 6: held back by n1", await RunAsync(node, 0, "status"), StringComparison.Ordinal);
-        var refusal = await RunAsync(node, ExitCodes.Refused, "upgrade", "finish");
+        var refusal = await RunAsync(node, ExitCodes.Rejected, "upgrade", "finish");
         Assert.Contains("n1 applies up to 3", refusal, StringComparison.Ordinal);
 
         await node.StopAsync();

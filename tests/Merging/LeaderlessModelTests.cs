@@ -26,10 +26,10 @@ public sealed class LeaderlessModelTests
     {
         private readonly ReadOnlyMemory<byte>[] _records = new ReadOnlyMemory<byte>[MergeScript.Places];
         private readonly SteppedTime _time = new();
-        private readonly CopyClock _clock;
+        private readonly ReplicaClock _clock;
         private TableDefinition _table = TableDefinition.Free;
 
-        public Copies() => _clock = new CopyClock(_time, TimeSpan.FromSeconds(30));
+        public Copies() => _clock = new ReplicaClock(_time, TimeSpan.FromSeconds(30));
 
         public bool HasContexts => true;
 
@@ -38,8 +38,8 @@ public sealed class LeaderlessModelTests
 
         public (string? Json, string? Context) Get(int place)
         {
-            var row = CopyRecord.TryRead(_records[place])!;
-            var context = ReadContext.Of(MergedCopy.At(row.Merged ?? MergedRow.None, _clock.Now), _table.Forms).Write(
+            var row = ReplicaRecord.TryRead(_records[place])!;
+            var context = ReadContext.Of(MergedRowExpiry.At(row.Merged ?? MergedRow.None, _clock.Now), _table.Forms).Write(
                 []);
             return ShownRow.Live(row, _clock.Now) is [var shown]
                 ? (Encoding.UTF8.GetString(new RowShape(_table).Apply(shown.Value).Span), context)
@@ -58,8 +58,8 @@ public sealed class LeaderlessModelTests
 
         public void Tell(int from, int to)
         {
-            var merged = CopyRecord.Merge(_records[to], _records[from]);
-            Assert.Equal(merged.ToArray(), CopyRecord.Merge(_records[from], _records[to]).ToArray());
+            var merged = ReplicaRecord.Merge(_records[to], _records[from]);
+            Assert.Equal(merged.ToArray(), ReplicaRecord.Merge(_records[from], _records[to]).ToArray());
             _records[to] = merged;
         }
 
@@ -71,13 +71,13 @@ public sealed class LeaderlessModelTests
         private void Write(int place, WantedWrite wanted)
         {
             var read = wanted.Context is { } context ? ReadContext.Read(context, []) : null;
-            var write = new VersionedWrite(_table, wanted with { MayBranch = true }, _clock, MostItems: int.MaxValue)
+            var write = new VersionedWrite(_table, wanted with { MayBranch = true }, _clock, MaxItems: int.MaxValue)
             {
                 Read = read,
                 Replaced = read?.Seen,
             };
-            var stamped = write.Add(CopyRecord.TryRead(_records[place])!, (ulong)place + 1, floor: 0);
-            Assert.Null(stamped.Refusal);
+            var stamped = write.Add(ReplicaRecord.TryRead(_records[place])!, (ulong)place + 1, floor: 0);
+            Assert.Null(stamped.Rejection);
             _records[place] = stamped.Record;
         }
     }

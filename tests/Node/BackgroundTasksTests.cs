@@ -92,7 +92,7 @@ public sealed class BackgroundTasksTests
             new ConsensusOptions { Self = members[0], Members = members, ClusterId = 1 },
             TimeProvider.System)
         {
-            Room = whileJudging ? new EntryRoom("n1", rows, _ => null!, static () => null) : null,
+            Admission = whileJudging ? new DiskAdmission("n1", rows, _ => null!, static () => null) : null,
         };
 
         var write = proposer.ProposeAsync(Consensus.TestCluster.Put("a", "1"), Durability.Quorum, giveUp.Token);

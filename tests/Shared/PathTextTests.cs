@@ -24,7 +24,7 @@ public sealed class PathTextTests
     [InlineData("s3://bucket/backups", "is a URL")]
     [InlineData("file:///data", "is a URL")]
     public void A_slip_is_told_by_its_character(string path, string said) =>
-        Assert.Contains(said, PathText.Doubt(path), StringComparison.Ordinal);
+        Assert.Contains(said, PathText.FindMistake(path), StringComparison.Ordinal);
 
     [Theory]
     [InlineData("/var/lib/raft")]
@@ -33,16 +33,16 @@ public sealed class PathTextTests
     [InlineData("/mnt/c/Program Files (x86)/raft")]
     [InlineData("/home/o'neil/größe#1")]
     [InlineData("/home/me/backup~")]
-    public void An_ordinary_path_is_none(string path) => Assert.Null(PathText.Doubt(path));
+    public void An_ordinary_path_is_none(string path) => Assert.Null(PathText.FindMistake(path));
 
     [Fact]
-    public void A_drive_is_a_slip_except_on_Windows() => Assert.Equal(OperatingSystem.IsWindows(), PathText.Doubt(@"C:\Program Files (x86)\raft") is null);
+    public void A_drive_is_a_slip_except_on_Windows() => Assert.Equal(OperatingSystem.IsWindows(), PathText.FindMistake(@"C:\Program Files (x86)\raft") is null);
 
     [Fact]
     public void A_disk_with_a_number_may_have_folders()
     {
         var disk = Directory.CreateTempSubdirectory("raft disk #").FullName;
-        Assert.Null(PathText.Doubt(Path.Combine(disk, "n1")));
+        Assert.Null(PathText.FindMistake(Path.Combine(disk, "n1")));
         Directory.Delete(disk);
     }
 }

@@ -29,9 +29,9 @@ public sealed class TextFileTests
     [Fact]
     public void A_text_in_a_code_page_is_told_by_its_place()
     {
-        Assert.Equal("is not UTF-8: byte 7, in line 2", TextFile.Fault(Encoding.Latin1.GetBytes("abc\nGrüße")));
-        Assert.Null(TextFile.Fault("abc\nGrüße"u8));
-        Assert.Null(TextFile.Fault([]));
+        Assert.Equal("is not UTF-8: byte 7, in line 2", TextFile.FindUtf8Error(Encoding.Latin1.GetBytes("abc\nGrüße")));
+        Assert.Null(TextFile.FindUtf8Error("abc\nGrüße"u8));
+        Assert.Null(TextFile.FindUtf8Error([]));
     }
 
     [Fact]

@@ -35,11 +35,11 @@ internal sealed class DefinitionStore : IStateMachine
 
     public void Flush() => _rows.Flush();
 
-    public long SweepHistory(long most, CancellationToken stop) => 0;
+    public long SweepHistory(long max, CancellationToken stop) => 0;
 
     public AppliedPosition Checkpoint(string folder) => throw new NotSupportedException();
 
-    public void SwitchTo(string folder, Action? left = null) => throw new NotSupportedException();
+    public void SwitchTo(string folder, Action? onReleased = null) => throw new NotSupportedException();
 
     public void Dispose() => _rows.Dispose();
 }

@@ -27,7 +27,7 @@ internal sealed class ModelLog(SimulatedCluster cluster, World world)
     private TimeSpan _hearsLearnersAt;
     private TimeSpan _quorumAt;
 
-    public static MembershipRules Rules { get; } = new(2 * _electionTimeout, reach: 1000);
+    public static MembershipRules Rules { get; } = new(2 * _electionTimeout, maxLag: 1000);
 
     public ConfigurationAt Committed { get; private set; } = new(0, 0, new ClusterConfiguration([]));
 
@@ -46,7 +46,7 @@ internal sealed class ModelLog(SimulatedCluster cluster, World world)
         Leader is { } leader && leader.Host.Applied == Length && HasQuorum(leader.Host) ? leader : null;
 
     /// <summary>Whether a member has lost its vote, and has not heard of that.</summary>
-    public bool HasUnawareLearner => cluster.Members.Except(Voters).Any(node => node.Holders.Own >= 0);
+    public bool HasUnawareLearner => cluster.Members.Except(Voters).Any(node => node.Holders.LocalIndex >= 0);
 
     /// <summary>Elects a leader if one is needed, and replicates.</summary>
     public void Beat()
@@ -83,7 +83,7 @@ internal sealed class ModelLog(SimulatedCluster cluster, World world)
 
     public async Task<Proposal> ProposeAsync(NodeProcess process, byte[] transaction)
     {
-        if (!process.Leads)
+        if (!process.IsLeader)
         {
             return new Proposal.NotLeader();
         }
@@ -146,9 +146,9 @@ internal sealed class ModelLog(SimulatedCluster cluster, World world)
         }
 
         var served = await leader.ServeAsync(
-            async token => Tuple.Create(await leader.Gate.AwaitAsync(change, next, () => View(leader), token)));
+            async token => Tuple.Create(await leader.Gate.WaitUntilReadyAsync(change, next, () => View(leader), token)));
         await world.DelayAsync(1, 50);
-        if (served?.Item1 is not { Refusal: null } verdict || ReadyLeader != leader || Committed != before
+        if (served?.Item1 is not { Rejection: null } verdict || ReadyLeader != leader || Committed != before
             || Rules.Decide(View(leader), change) is not MembershipDecision.Propose)
         {
             return false;

@@ -25,7 +25,7 @@ internal sealed class Network(World world)
     /// <summary>Whether frames pass in both directions.</summary>
     public bool Joins(object one, object other) => !IsCut(one, other) && !IsCut(other, one);
 
-    public ICopyLink Link(NodeProcess from, SimulatedNode to) => new CopyLink(this, from, to);
+    public IReplicaLink Link(NodeProcess from, SimulatedNode to) => new CopyLink(this, from, to);
 
     public bool IsCut(object from, object to) => _cutUntil.GetValueOrDefault((from, to)) > world.Now;
 
@@ -72,9 +72,9 @@ internal sealed class Network(World world)
         }
     }
 
-    private sealed class CopyLink(Network network, NodeProcess from, SimulatedNode to) : ICopyLink
+    private sealed class CopyLink(Network network, NodeProcess from, SimulatedNode to) : IReplicaLink
     {
-        public async ValueTask<TReply> AskCopyAsync<TReply>(
+        public async ValueTask<TReply> CallReplicaAsync<TReply>(
             PeerChannel channel, ReadOnlyMemory<byte> frame, Func<ReadOnlyMemory<byte>, TReply> read, TimeSpan limit,
             CancellationToken token)
         {

@@ -10,7 +10,7 @@ namespace RaftCluster.Tests.Simulation;
 /// One start of a node: the real <see cref="LeaderlessNode"/> and <see cref="ReplicaGate"/>. A crash drops its timers,
 /// its frames and the writes that wait for its disk, so its tasks never run again.
 /// </summary>
-internal sealed class NodeProcess : ICopyHolders, IPlacementLog, ILogger
+internal sealed class NodeProcess : IReplicaNodes, IPlacementLog, ILogger
 {
     private const int SetBackWarning = 1921;
 
@@ -68,22 +68,22 @@ internal sealed class NodeProcess : ICopyHolders, IPlacementLog, ILogger
 
     public bool IsStopping { get; private set; }
 
-    public CopyHolders Holders => Host.Holders;
+    public CopyHolders Current => Host.Holders;
 
     public ulong HistoryId { get; }
 
     public long LostUpTo { get; set; }
 
-    public ICopyDuties? CopyDuties
+    public IReplicaHandler? ReplicaHandler
     {
-        set => Gate.Duties = value;
+        set => Gate.Handler = value;
     }
 
-    public bool Leads => LeadsUntil > _world.Now;
+    public bool IsLeader => LeadsUntil > _world.Now;
 
     public int StateVersion => EntryCodec.Format;
 
-    public ICopyLink? LinkTo(string id) => Holders.Nodes.Contains(id) || Holders.Learners.Contains(id)
+    public IReplicaLink? LinkTo(string id) => Current.Nodes.Contains(id) || Current.Learners.Contains(id)
         ? _cluster.Network.Link(this, _cluster[id])
         : null;
 
@@ -95,7 +95,7 @@ internal sealed class NodeProcess : ICopyHolders, IPlacementLog, ILogger
     {
         try
         {
-            return Gate.Duties is { } duties ? await duties.AnswerAsync(channel, body, CancellationToken.None) : null;
+            return Gate.Handler is { } duties ? await duties.RespondAsync(channel, body, CancellationToken.None) : null;
         }
         catch (Exception closed) when (closed is InvalidDataException or ObjectDisposedException)
         {

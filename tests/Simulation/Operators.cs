@@ -70,7 +70,7 @@ internal sealed class Operators(SimulatedCluster cluster, World world)
     {
         var (node, weight) = (world.Pick(cluster.Members), world.Pick<int>([0, 0, 100, 400]));
         if (cluster.Log.ReadyLeader is { } leader && (weight > 0 || LeavesTwoWeights(node))
-            && leader.Node.Tables.Placed.Count > 0 && leader.Node.Placement.RefuseWeight(node.Name, weight) is null)
+            && leader.Node.Tables.Placed.Count > 0 && leader.Node.Placement.RejectWeight(node.Name, weight) is null)
         {
             world.Note($"an operator gives {node} the weight {weight}");
             await leader.ServeAsync(token => leader.Node.Placement.SetAsync(node.Name, zone: null, weight, token));
@@ -82,7 +82,7 @@ internal sealed class Operators(SimulatedCluster cluster, World world)
         if (world.Pick(cluster.Tables) is { Copies: > 0 } table && cluster.Log.ReadyLeader is { } leader)
         {
             var wanted = world.Random.Next(cluster.MinCopies, 5);
-            table.Copies = Math.Max(cluster.MinCopies, Math.Min(wanted, leader.Node.Placement.Able));
+            table.Copies = Math.Max(cluster.MinCopies, Math.Min(wanted, leader.Node.Placement.MembersWithWeight));
             world.Note($"an operator changes {table}");
             cluster.Log.Commit(leader.Host, EntryCodec.EncodeTransaction(Transaction.Of(table.Definition())));
         }

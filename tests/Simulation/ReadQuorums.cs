@@ -27,10 +27,10 @@ internal sealed class ReadQuorums(SimulatedCluster cluster, World world)
         var layouts = PlacementRows.Find(log, known, log.Position.Revision)!.Partitions;
         foreach (var row in rows)
         {
-            var place = Partitions.PlaceOf(known, Encoding.UTF8.GetBytes(row.Key));
-            if (layouts[CopyKey.NumberOf(CopyKey.PartitionOf(place))] is { IsMoving: false } layout)
+            var place = Partitions.StorageKeyOf(known, Encoding.UTF8.GetBytes(row.Key));
+            if (layouts[StorageKeys.NumberOf(StorageKeys.PartitionOf(place))] is { IsMoving: false } layout)
             {
-                var size = table.Promise == Promise.WriteAll ? 1 : (layout.Holders.Length / 2) + 1;
+                var size = table.Promise == Promise.WriteAll ? 1 : (layout.Owners.Length / 2) + 1;
                 Check(table, row, size, [.. Records(layout, place)]);
             }
         }
@@ -38,10 +38,10 @@ internal sealed class ReadQuorums(SimulatedCluster cluster, World world)
 
     private IEnumerable<(string Node, ReadOnlyMemory<byte> Record)> Records(Layout layout, byte[] place)
     {
-        foreach (var disk in layout.Holders)
+        foreach (var disk in layout.Owners)
         {
             if (cluster[disk.Node].Process is { Time.HasEnded: false, IsStopping: false } process
-                && process.Node.Own.Open() is var copy && copy.Origin == disk.Id)
+                && process.Node.Local.Open() is var copy && copy.Origin == disk.Id)
             {
                 yield return (disk.Node, copy.Find(place));
             }
@@ -55,7 +55,7 @@ internal sealed class ReadQuorums(SimulatedCluster cluster, World world)
         foreach (var set in sets.Where(set => BitOperations.PopCount((uint)set) == size))
         {
             var quorum = held.Where((_, at) => (set & (1 << at)) != 0).ToList();
-            var merged = CopyRecord.Read(quorum.Select(one => one.Record).Aggregate(CopyRecord.Merge));
+            var merged = ReplicaRecord.Read(quorum.Select(one => one.Record).Aggregate(ReplicaRecord.Merge));
             string[] shown = [.. merged.Versions.Where(version => !version.IsDelete)
                 .Select(version => Encoding.UTF8.GetString(ShownRow.Of(version).Value.Span))];
             if (row.Judge(shown, world.Now + TimeSpan.FromTicks(1), mustBeFresh: true) is { } wrong)

@@ -54,11 +54,11 @@ internal sealed class ReplicaLog : IRaftLog
         // A log may keep more than it must.
     }
 
-    public long FirstKeeping(long bytes) => FirstIndex;
+    public long FirstIndexRetaining(long bytes) => FirstIndex;
 
     public long BytesFrom(long index) => _entries.Skip((int)index - 1).Sum(entry => (long)entry.Payload.Length);
 
-    public ValueTask BeginAnewAsync(long index, long term) => throw new NotSupportedException();
+    public ValueTask ResetAsync(long index, long term) => throw new NotSupportedException();
 
     public void Save()
     {

@@ -82,7 +82,7 @@ internal sealed class SimulatedCluster : IDisposable
         List<Operation> operations = [table.Definition()];
         if (table.Copies > 0)
         {
-            await leader.Node.Placement.MeetMembersAsync(TimeSpan.MaxValue, CancellationToken.None);
+            await leader.Node.Placement.PollMembersAsync(TimeSpan.MaxValue, CancellationToken.None);
             var layout = leader.Node.Placement.FirstLayout(table.Copies, SimulatedTable.PartitionCount, table.Name);
             operations.Add(PlacementRows.Put(table.Name, layout!));
         }
@@ -161,9 +161,9 @@ internal sealed class SimulatedCluster : IDisposable
     }
 
     private static IReadOnlyList<KeptRow> RowsOf(SimulatedNode node, long partition) => CopyPage.Read(
-        node.Process!.Node.Own.Open(), PlaceRange.Of(partition)).Rows;
+        node.Process!.Node.Local.Open(), PlaceRange.Of(partition)).Rows;
 
-    private static string KeyOf(KeptRow row) => Encoding.UTF8.GetString(row.Place.AsSpan(CopyKey.TableLength));
+    private static string KeyOf(KeptRow row) => Encoding.UTF8.GetString(row.StorageKey.AsSpan(StorageKeys.PrefixLength));
 
     private void Beat()
     {
@@ -193,7 +193,7 @@ internal sealed class SimulatedCluster : IDisposable
         }
 
         var unready = Members.Find(node => node.Process is not { Time.IsRunning: true, IsStopping: false } process
-            || node.Applied < Log.Length || node.RecoversAt is not null || process.Node.Incomplete > 0);
+            || node.Applied < Log.Length || node.RecoversAt is not null || process.Node.IncompleteTables > 0);
         return unready is null ? null : $"{unready} is not ready";
     }
 
@@ -209,8 +209,8 @@ internal sealed class SimulatedCluster : IDisposable
 
         foreach (var (number, partition) in Partitions.Of(table).Index())
         {
-            var disks = report?.Layout.Partitions[number].Holders;
-            if (disks?.Any(disk => this[disk.Node].Process?.Node.Own.Open().Origin != disk.Id) == true)
+            var disks = report?.Layout.Partitions[number].Owners;
+            if (disks?.Any(disk => this[disk.Node].Process?.Node.Local.Open().Origin != disk.Id) == true)
             {
                 return $"partition {number} of {name} names a disk that is gone";
             }
@@ -228,7 +228,7 @@ internal sealed class SimulatedCluster : IDisposable
     /// <summary>A learner may keep rows of a table of all voters, but none that the voters lack.</summary>
     private string? FindDifference(Table table, long partition, List<SimulatedNode> holders, bool forgets)
     {
-        var copies = holders.ToDictionary(holder => holder, holder => holder.Process!.Node.Own.Open());
+        var copies = holders.ToDictionary(holder => holder, holder => holder.Process!.Node.Local.Open());
         foreach (var node in Members)
         {
             foreach (var row in RowsOf(node, partition))
@@ -238,12 +238,12 @@ internal sealed class SimulatedCluster : IDisposable
                     return $"{node} keeps the stray {table.Name}/{KeyOf(row)}";
                 }
 
-                if (holders.Find(holder => Lacks(copies[holder].Find(row.Place), row.Record)) is { } behind)
+                if (holders.Find(holder => Lacks(copies[holder].Find(row.StorageKey), row.Record)) is { } behind)
                 {
                     return $"{behind} lacks what {node} has of {table.Name}/{KeyOf(row)}";
                 }
 
-                if (forgets && holders.Contains(node) && Tombstones.IsDead(CopyRecord.Read(row.Record), 0))
+                if (forgets && holders.Contains(node) && Tombstones.IsDead(ReplicaRecord.Read(row.Record), 0))
                 {
                     return $"{node} keeps the tombstone of {table.Name}/{KeyOf(row)}";
                 }
@@ -253,6 +253,6 @@ internal sealed class SimulatedCluster : IDisposable
         return null;
 
         static bool Lacks(ReadOnlyMemory<byte> kept, byte[] record) =>
-            !CopyRecord.Merge(kept, record).Span.SequenceEqual(kept.Span);
+            !ReplicaRecord.Merge(kept, record).Span.SequenceEqual(kept.Span);
     }
 }

@@ -8,14 +8,14 @@ namespace RaftCluster.Tests.Simulation;
 /// <summary>A machine with its data folder: all of a node that outlives its process.</summary>
 internal sealed class SimulatedNode(string name, string data, TimeSpan skew)
 {
-    private CopyStore? _replicaStore;
+    private ReplicaStore? _replicaStore;
     private ReplicaLog? _replicaLog;
 
     public string Name => name;
 
     public string Data => data;
 
-    public string CopyFolder => Path.Combine(data, LocalCopy.FolderName);
+    public string CopyFolder => Path.Combine(data, LocalReplica.FolderName);
 
     /// <summary>How far its clock is ahead.</summary>
     public TimeSpan Skew => skew;
@@ -64,8 +64,8 @@ internal sealed class SimulatedNode(string name, string data, TimeSpan skew)
     }
 
     /// <summary>Its files stay open through a crash, because opening RocksDB would take most of a run's time.</summary>
-    public CopyStore OpenStore(string folder, RowStoreOptions options) =>
-        _replicaStore ??= CopyStore.Open(folder, options);
+    public ReplicaStore OpenStore(string folder, RowStoreOptions options) =>
+        _replicaStore ??= ReplicaStore.Open(folder, options);
 
     public ReplicaLog OpenLog(string folder) => _replicaLog ??= new ReplicaLog(folder);
 

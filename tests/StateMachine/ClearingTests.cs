@@ -35,7 +35,7 @@ public sealed class ClearingTests : IDisposable
         Assert.Equal(1, store.Row("a/0500")!.Version);
 
         Assert.False(store.IsSettled);
-        Assert.Equal(0, store.Settle(10, room: 1_000, Cancellation)); // They would not fit twice.
+        Assert.Equal(0, store.Settle(10, freeSpace: 1_000, Cancellation)); // They would not fit twice.
         Assert.InRange(store.Settle(10, long.MaxValue, Cancellation), 10, 999);
         Assert.Equal(["a/0500", "b"], store.Keys(KeyRange.All));
         SettleAll(store);
@@ -169,7 +169,7 @@ public sealed class ClearingTests : IDisposable
         Assert.Equal(clearing.Known, read.Clearing!.Known);
         Assert.Equal("a", Text(read.Clearing.Range.Start));
         Assert.Equal("b", Text(read.Clearing.Range.End));
-        Assert.False(Growth.IsIn(EntryCodec.EncodeTransaction(clearing)));
+        Assert.False(Growth.MayGrow(EntryCodec.EncodeTransaction(clearing)));
     }
 
     private static Outcome Clear(RowStore store, string start, string end, KnownSize known = default) => store.DoEncoded(EncodeClear(start, end, known));
@@ -272,7 +272,7 @@ public sealed class ClearingTests : IDisposable
             while (walk.NextChange())
             {
                 changes.Add($"{Text(walk.Key.ToArray())} {walk.Kind} {Describe(walk.Revision > rows.OldestRevision ? walk.ReadBefore() : null)} > {Describe(walk.ReadAfter())}");
-                place = changes.Count == 1 ? walk.Place : place;
+                place = changes.Count == 1 ? walk.Position : place;
             }
 
             Assert.Equal(changes.Count, walk.Count);

@@ -48,7 +48,7 @@ public sealed class CountIndexTests : IDisposable
             store.Do([.. Enumerable.Range(0, 20).Select(_ => Change(random, "kv"))]);
             using var rows = store.Read();
             var (range, revision) = (RangeOf(random), random.NextInt64(rows.Position.Revision + 1));
-            Assert.Equal(rows.Count("kv", range, revision), rows.CountAtOnce("kv", range, revision));
+            Assert.Equal(rows.Count("kv", range, revision), rows.CountFromIndex("kv", range, revision));
         }
     }
 
@@ -66,15 +66,15 @@ public sealed class CountIndexTests : IDisposable
 
             filled = store.Applied.Revision;
             store.Do(DeleteRange("10000", "13000"));
-            store.IndexCounts(whole: 0, Cancellation);
+            store.IndexCounts(minRevision: 0, Cancellation);
         }
 
         Underneath(_folder.Path, (database, batch) => RemoveAll(database, batch, Family.Rows, [], []));
         using var bare = RowStore.Open(_folder.Path, _usual);
         using var rows = bare.Read();
         Assert.Equal(0, rows.Count("kv", KeyRange.All, filled + 1));
-        Assert.Equal(15_000, rows.CountAtOnce("kv", Range("00500", "15500"), filled));
-        Assert.Equal(7_777, rows.CountAtOnce("kv", KeyRange.All, 7_777));
+        Assert.Equal(15_000, rows.CountFromIndex("kv", Range("00500", "15500"), filled));
+        Assert.Equal(7_777, rows.CountFromIndex("kv", KeyRange.All, 7_777));
     }
 
     [Fact]
@@ -101,7 +101,7 @@ public sealed class CountIndexTests : IDisposable
         using (var store = RowStore.Open(_folder.Path, _usual))
         {
             store.Do(Put("a"), Put("z"));
-            store.IndexCounts(whole: 2, Cancellation);
+            store.IndexCounts(minRevision: 2, Cancellation);
             store.Do([.. Enumerable.Range(0, 1000).Select(row => Put($"m{row:d3}"))]);
         }
 
@@ -122,7 +122,7 @@ public sealed class CountIndexTests : IDisposable
             {
                 store.Do([.. Enumerable.Range(0, 100).Select(row => Put($"{round}/{row}"))]);
                 store.Do(DeleteRange("", ""));
-                store.IndexCounts(whole: 0, Cancellation);
+                store.IndexCounts(minRevision: 0, Cancellation);
             }
 
             store.Do(Put("stays"));
@@ -163,8 +163,8 @@ public sealed class CountIndexTests : IDisposable
     }
 
     private static int RemoveIndex(Database database, WriteBatch batch) =>
-        RemoveAll(database, batch, Family.Meta, CountRun.RunPrefix, CountRun.Behind(CountRun.RunPrefix))
-        + RemoveAll(database, batch, Family.Meta, CountRun.BlockPrefix, CountRun.Behind(CountRun.BlockPrefix));
+        RemoveAll(database, batch, Family.Meta, CountRun.RunPrefix, CountRun.EndOfPrefix(CountRun.RunPrefix))
+        + RemoveAll(database, batch, Family.Meta, CountRun.BlockPrefix, CountRun.EndOfPrefix(CountRun.BlockPrefix));
 
     private static int RemoveAll(
         Database database, WriteBatch batch, Family family, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
@@ -227,7 +227,7 @@ public sealed class CountIndexTests : IDisposable
                     _store.Settle(_random.Next(1, 100), long.MaxValue, Cancellation);
                     break;
                 case < 88:
-                    _store.IndexCounts(whole: 0, Cancellation);
+                    _store.IndexCounts(minRevision: 0, Cancellation);
                     break;
                 case < 92:
                     Compact();
@@ -249,7 +249,7 @@ public sealed class CountIndexTests : IDisposable
                 var (table, range) = (_tables[_random.Next(4) % 3], RangeOf(_random));
                 var now = rows.Position.Revision;
                 var revision = _random.Next(3) == 0 ? now : _random.NextInt64(rows.OldestRevision, now + 1);
-                if (rows.CountAtOnce(table, range, revision) is { } counted)
+                if (rows.CountFromIndex(table, range, revision) is { } counted)
                 {
                     Assert.Equal(rows.Count(table, range, revision), counted);
                     Assert.Equal(counted, rows.Range(table, range, revision, descending: true).Count());

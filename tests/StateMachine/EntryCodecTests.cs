@@ -112,7 +112,7 @@ public sealed class EntryCodecTests
     public static TheoryData<Command> BeyondLimits =>
     [
         Put(""),
-        Put(new string('k', FieldLimits.LongestKey + 2)),
+        Put(new string('k', FieldLimits.MaximumLongKeyLength + 2)),
         Put("k", table: ""),
         Put("k", table: new string('t', 129)),
         Put("k", contentType: new string('c', 256)),
@@ -121,9 +121,9 @@ public sealed class EntryCodecTests
         Put("k", when: Precondition.RevisionIn(new long[256])),
         Put("k", when: new Precondition((PreconditionKind)9, [])),
         Delete(""),
-        Delete(new string('k', FieldLimits.LongestKey + 2)),
-        DeleteRange(new string('k', FieldLimits.LongestKey + 2), ""),
-        DeleteRange("", new string('k', FieldLimits.LongestKey + 2)),
+        Delete(new string('k', FieldLimits.MaximumLongKeyLength + 2)),
+        DeleteRange(new string('k', FieldLimits.MaximumLongKeyLength + 2), ""),
+        DeleteRange("", new string('k', FieldLimits.MaximumLongKeyLength + 2)),
     ];
 
     [Theory]

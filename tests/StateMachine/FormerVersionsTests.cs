@@ -78,7 +78,7 @@ public sealed class FormerVersionsTests : IDisposable
     }
 
     private static byte[] Encode(bool raised, params Operation[] operations) =>
-        EntryCodec.EncodeTransactionOf(raised ? EntryFormats.OfNewestStore : EntryFormats.OfTransactions, Transaction.Of(operations));
+        EntryCodec.EncodeTransactionWithFormat(raised ? EntryFormats.OfNewestStore : EntryFormats.OfTransactions, Transaction.Of(operations));
 
     private static byte[] Next(Random random, bool raised, bool clears)
     {
@@ -88,7 +88,7 @@ public sealed class FormerVersionsTests : IDisposable
         {
             0 or 1 => Encode(raised, Delete(key).ToOperation()),
             2 => Encode(raised, Delete(key).ToOperation(), put),
-            3 => Encode(raised, Put(key, new string('v', FormerVersions.LongestRow)).ToOperation()),
+            3 => Encode(raised, Put(key, new string('v', FormerVersions.MaxRowLength)).ToOperation()),
             4 when raised && clears => EntryCodec.EncodeTransaction(new Clearing(Transaction.Of(), Table, Range(key, ""), default)),
             < 10 => Encode(raised, put, Put("b").ToOperation()),
             _ => Encode(raised, put),

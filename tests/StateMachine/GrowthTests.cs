@@ -41,8 +41,8 @@ public sealed class GrowthTests
     public void Operation_that_makes_or_rewrites_rows_grows_in_either_branch(bool grows, Operation operation)
     {
         var delete = new Operation.Delete("kv", _key);
-        Assert.Equal(grows, Growth.IsIn(EntryCodec.EncodeTransaction(new Transaction([], [], [delete, operation], []))));
-        Assert.Equal(grows, Growth.IsIn(EntryCodec.EncodeTransaction(new Transaction([], [], [delete], [operation]))));
+        Assert.Equal(grows, Growth.MayGrow(EntryCodec.EncodeTransaction(new Transaction([], [], [delete, operation], []))));
+        Assert.Equal(grows, Growth.MayGrow(EntryCodec.EncodeTransaction(new Transaction([], [], [delete], [operation]))));
     }
 
     [Fact]
@@ -57,12 +57,12 @@ public sealed class GrowthTests
     [Fact]
     public void A_single_put_grows_and_a_single_delete_does_not()
     {
-        Assert.True(Growth.IsIn(EntryCodec.EncodeTransaction(new Command.Put("kv", _key, _key, null, Precondition.None))));
-        Assert.False(Growth.IsIn(EntryCodec.EncodeTransaction(new Command.Delete("kv", _key, Precondition.None))));
-        Assert.False(Growth.IsIn(EntryCodec.EncodeTransaction(new Command.DeleteRange("kv", default, default))));
+        Assert.True(Growth.MayGrow(EntryCodec.EncodeTransaction(new Command.Put("kv", _key, _key, null, Precondition.None))));
+        Assert.False(Growth.MayGrow(EntryCodec.EncodeTransaction(new Command.Delete("kv", _key, Precondition.None))));
+        Assert.False(Growth.MayGrow(EntryCodec.EncodeTransaction(new Command.DeleteRange("kv", default, default))));
     }
 
     [Fact]
-    public void Growth_is_asked_before_a_frame_is_put_around() => Assert.Throws<InvariantException>(() => Growth.IsIn(
+    public void Growth_is_asked_before_a_frame_is_put_around() => Assert.Throws<InvariantException>(() => Growth.MayGrow(
         EntryCodec.EncodeFramed(null, [], EntryCodec.EncodeTransaction(new Command.Delete("kv", _key, Precondition.None)))));
 }

@@ -32,7 +32,7 @@ public sealed class HotRowsTests
                     hot.Set(KeyOf(key), noted[key].Held, record);
                     Check(hot, noted, key);
                     SetOften(hot, key, noted[key].Held, record);
-                    Assert.Equal(KeyOf(key).Length + record.Length <= HotRows.LongestRow, hot.TryGet(KeyOf(key), out _, out _));
+                    Assert.Equal(KeyOf(key).Length + record.Length <= HotRows.MaxRowLength, hot.TryGet(KeyOf(key), out _, out _));
                 }
 
                 Check(hot, noted, key);

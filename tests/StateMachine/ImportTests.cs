@@ -54,10 +54,10 @@ public sealed class ImportTests : IDisposable
     public void Import_needs_state_version_5_and_a_note_needs_none()
     {
         Assert.Equal(5, EntryCodec.FormatOf(EntryCodec.EncodeTransaction(Transaction.Of(Change("a", 1)))));
-        Assert.Equal(2, EntryCodec.FormatOf(EntryCodec.EncodeTransaction(Notes.NoteEtcdClients)));
+        Assert.Equal(2, EntryCodec.FormatOf(EntryCodec.EncodeTransaction(Notes.RecordEtcdClients)));
 
         var before = _store.Applied;
-        _ = Apply([.. Notes.NoteEtcdClients.Then]);
+        _ = Apply([.. Notes.RecordEtcdClients.Then]);
         using var rows = _store.Read();
         Assert.True(Notes.HasEtcdClients(rows));
         Assert.Equal((before.Revision, before.StateHash), (rows.Position.Revision, rows.Position.StateHash));

@@ -146,7 +146,7 @@ public sealed class LargeEntryTests : IDisposable
             2 => new Operation.Range(Table, Key(), default, Limit: 3),
             3 => new Operation.Put(Table, Key(), Value(), null, new LeaseChoice(0, TtlMs: 5_000)),
             4 => new Operation.EndLeases([.. Enumerable.Range(0, 10).Select(_ => (long)random.Next(1, 100))], Term: 0),
-            _ => new Operation.Append(Table, Key(), Value(), null, Longest: 1 << 20),
+            _ => new Operation.Append(Table, Key(), Value(), null, MaxLength: 1 << 20),
         };
     }
 

@@ -7,7 +7,7 @@ namespace RaftCluster.Tests.StateMachine;
 /// <summary>Keys of more than 1,024 bytes, which only entries of format 4 have, through all that the store keeps of them.</summary>
 public sealed class LongKeyTests
 {
-    private static readonly int[] _lengths = [1025, 65_534, 65_535, 70_000, FieldLimits.LongestKey];
+    private static readonly int[] _lengths = [1025, 65_534, 65_535, 70_000, FieldLimits.MaximumLongKeyLength];
 
     [Fact]
     public void An_entry_with_one_takes_format_4_and_any_other_the_format_that_it_had()

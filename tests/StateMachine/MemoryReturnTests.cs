@@ -11,13 +11,13 @@ public sealed class MemoryReturnTests
     [InlineData(140, 192)]
     [InlineData(220, 252)]
     public void Fuller_heap_gets_less_room_for_garbage(long left, long most) =>
-        Assert.Equal(most, MemoryReturn.MostHeap(left, limit: 384));
+        Assert.Equal(most, MemoryReturn.MaxHeap(left, limit: 384));
 
     [Theory]
     [InlineData(100, 304)]
     [InlineData(320, 352)]
     public void Memory_that_a_collection_left_starts_no_other_at_once(long left, long most) =>
-        Assert.Equal(most, MemoryReturn.MostResident(left, limit: 384));
+        Assert.Equal(most, MemoryReturn.MaxResident(left, limit: 384));
 
     [Theory]
     [InlineData(100, 400)]

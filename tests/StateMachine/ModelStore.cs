@@ -59,7 +59,7 @@ internal sealed class ModelStore : IStateMachine
     }
 
     /// <summary>Keeps everything for ever.</summary>
-    public long SweepHistory(long most, CancellationToken stop) => 0;
+    public long SweepHistory(long max, CancellationToken stop) => 0;
 
     /// <summary>Keeps the entries, which say everything.</summary>
     public AppliedPosition Checkpoint(string folder)
@@ -82,7 +82,7 @@ internal sealed class ModelStore : IStateMachine
         return Applied;
     }
 
-    public void SwitchTo(string folder, Action? left = null)
+    public void SwitchTo(string folder, Action? onReleased = null)
     {
         var next = new ModelStore();
         try
@@ -105,7 +105,7 @@ internal sealed class ModelStore : IStateMachine
         _changes = next._changes;
         Applied = next.Applied;
         LeaseListener?.Reset();
-        left?.Invoke();
+        onReleased?.Invoke();
     }
 
     public void Dispose()
@@ -343,11 +343,11 @@ internal sealed class ModelStore : IStateMachine
 
         public long Count(string table, KeyRange range, long revision) => store.Scan(table, range, revision).Count;
 
-        public long Count(string table, ref KeyRange rest, long revision, int most)
+        public long Count(string table, ref KeyRange rest, long revision, int max)
         {
             var rows = store.Scan(table, rest, revision);
-            rest = rows.Count < most ? rest : rest with { Start = (byte[])[.. rows[most - 1].Key.Span, 0] };
-            return Math.Min(rows.Count, most);
+            rest = rows.Count < max ? rest : rest with { Start = (byte[])[.. rows[max - 1].Key.Span, 0] };
+            return Math.Min(rows.Count, max);
         }
 
         public TableSize SizeOf(string table)
@@ -362,13 +362,13 @@ internal sealed class ModelStore : IStateMachine
         public IReadOnlyList<string> Tables() =>
             [.. store._rows.Keys.Select(at => at.Table).Distinct().OrderBy(table => table.Length).ThenBy(table => table, StringComparer.Ordinal)];
 
-        public IEnumerable<KeptOutcomeRecord> KeptSince(long time) =>
+        public IEnumerable<KeptOutcomeRecord> OutcomesStoredSince(long time) =>
             store._kept.Where(kept => kept.Time >= time)
                 .OrderBy(kept => kept.Time).ThenBy(kept => kept.Key, StringComparer.Ordinal)
                 .Select(kept => new KeptOutcomeRecord(
                     kept.Time, Encoding.UTF8.GetBytes(kept.Key), new KeptOutcome(kept.Time, kept.Hash, kept.Outcome).ToRecord()));
 
-        public IChangeWalk Changes(ChangePlace from) => new ModelWalk(
+        public IChangeIterator Changes(ChangePlace from) => new ModelWalk(
             [.. store._changes.Where(changes => changes.Revision >= from.Revision && changes.Revision <= position.Revision)], from.Offset);
 
         public void Dispose()

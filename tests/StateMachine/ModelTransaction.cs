@@ -176,7 +176,7 @@ internal sealed partial class ModelTransaction
             case Operation.Append append:
                 var old = Find(append.Table, append.Key);
                 byte[] whole = [.. old?.Value.ToArray() ?? [], .. append.Value.ToArray()];
-                Require(whole.Length <= append.Longest, FailureKind.ResultTooLarge);
+                Require(whole.Length <= append.MaxLength, FailureKind.ResultTooLarge);
                 var longer = Put(append.Table, append.Key, whole, old is null ? append.ContentType : old.ContentType, old?.Lease ?? 0);
                 return new OperationResult.Written(append.Key, longer.Version, old?.Lease ?? 0);
             case Operation.GrantLease grant:

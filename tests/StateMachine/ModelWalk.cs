@@ -10,12 +10,12 @@ internal sealed record ModelChange(string Table, byte[] Key, Row? Before, Row? A
 internal sealed record ModelChanges(long Revision, long Term, long Index, long Time, ModelChange[] Changes);
 
 /// <summary>Walks the model's changes. An offset is a number of changes.</summary>
-internal sealed class ModelWalk(ModelChanges[] all, int offset) : IChangeWalk
+internal sealed class ModelWalk(ModelChanges[] all, int offset) : IChangeIterator
 {
     private int _at = -1;
     private int _change = offset - 1;
 
-    public ChangePlace Place => new(Revision, _change + 1);
+    public ChangePlace Position => new(Revision, _change + 1);
 
     public long Revision => Here.Revision;
 

@@ -55,13 +55,13 @@ public sealed class RangeConditionsTests
     {
         public int Walked { get; private set; }
 
-        public RowMetadata Look(string table, ReadOnlySpan<byte> key) =>
+        public RowMetadata GetMetadata(string table, ReadOnlySpan<byte> key) =>
             Find(table, key) is { } row ? new RowMetadata(row.Revision, row.Created, row.Version, 0) : RowMetadata.None;
 
         public Row? Find(string table, ReadOnlySpan<byte> key) =>
             table == "a" && numbers.Contains(key[0]) ? RowOf(key[0], withValue: true) : null;
 
-        public IEnumerable<Row> Walk(string table, KeyRange range, bool descending = false, bool withValues = true)
+        public IEnumerable<Row> Scan(string table, KeyRange range, bool descending = false, bool withValues = true)
         {
             var end = range.End.IsEmpty ? int.MaxValue : range.End.Span[0];
             foreach (var number in numbers.Where(one => table == "a" && one >= range.Start.Span[0] && one < end))

@@ -43,7 +43,7 @@ public sealed class RemovedRowsTests : IDisposable
         Assert.Equal(["m/z"], _store.Keys(KeyRange.All));
         Assert.Equal(Rows, _store.Keys(KeyRange.All, revision: Rows).Length);
         _store.Dispose();
-        var database = StoreCheckpoint.OpenToLook(_folder.Path);
+        var database = StoreCheckpoint.OpenReadOnly(_folder.Path);
         var files = database.FilesOf(Family.Rows);
         database.Leave();
         Assert.Equal((1, 0), (files.Entries, files.Removals));
@@ -64,7 +64,7 @@ public sealed class RemovedRowsTests : IDisposable
 
         Assert.Null(few.Take((_, _) => 0, long.MaxValue));
         Assert.Null(apart.Take((_, _) => 100 << 20, long.MaxValue));
-        Assert.Null(apart.Take((_, _) => 1_000, room: 2_000));
+        Assert.Null(apart.Take((_, _) => 1_000, maxBytes: 2_000));
         Assert.NotNull(apart.Take((_, _) => 1_000, long.MaxValue));
     }
 
@@ -105,7 +105,7 @@ public sealed class RemovedRowsTests : IDisposable
         _store.DoEncoded(EntryCodec.EncodeTransaction(new Clearing(Transaction.Of(), Table, KeyRange.All, default)));
 
         Assert.Equal(1, _store.Settle(1, long.MaxValue, TestContext.Current.CancellationToken));
-        Assert.Equal(1, _store.Figures.UnsettledRanges);
+        Assert.Equal(1, _store.Statistics.UnsettledRanges);
     }
 
     [Fact]

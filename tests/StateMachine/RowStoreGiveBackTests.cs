@@ -36,7 +36,7 @@ public sealed class RowStoreGiveBackTests : IDisposable
         {
         }
 
-        Assert.True(_store.GiveBack(() => long.MaxValue, all: true, Cancellation));
+        Assert.True(_store.ReclaimSpace(() => long.MaxValue, all: true, Cancellation));
         AssertIsBelow(full / 10);
         Assert.Equal(kept, _store.Value("row/0399"));
         Assert.Null(_store.Value("row/0001"));
@@ -50,7 +50,7 @@ public sealed class RowStoreGiveBackTests : IDisposable
         _store.Flush();
         var before = Bytes();
 
-        Assert.False(_store.GiveBack(() => 1 << 20, all: true, Cancellation));
+        Assert.False(_store.ReclaimSpace(() => 1 << 20, all: true, Cancellation));
         Assert.Equal(before, Bytes());
     }
 
@@ -65,7 +65,7 @@ public sealed class RowStoreGiveBackTests : IDisposable
         {
         }
 
-        Assert.False(_store.GiveBack(() => long.MaxValue, all: true, Cancellation));
+        Assert.False(_store.ReclaimSpace(() => long.MaxValue, all: true, Cancellation));
         Assert.Equal(50, reader.Count("kv", KeyRange.All, reader.Position.Revision));
         using (var changes = reader.Changes(new ChangePlace(1, 0)))
         {
@@ -74,7 +74,7 @@ public sealed class RowStoreGiveBackTests : IDisposable
         }
 
         reader.Dispose();
-        Assert.True(_store.GiveBack(() => long.MaxValue, all: true, Cancellation));
+        Assert.True(_store.ReclaimSpace(() => long.MaxValue, all: true, Cancellation));
     }
 
     [Fact]
@@ -92,8 +92,8 @@ public sealed class RowStoreGiveBackTests : IDisposable
 
         _store.Dispose();
         using var again = RowStore.Open(_folder.Path);
-        Assert.Equal(2, again.Figures.Families.Single(family => family.Name == "rows").Keys);
-        Assert.True(again.GiveBack(() => long.MaxValue, all: false, Cancellation));
+        Assert.Equal(2, again.Statistics.Families.Single(family => family.Name == "rows").Keys);
+        Assert.True(again.ReclaimSpace(() => long.MaxValue, all: false, Cancellation));
         AssertIsBelow(full / 10);
     }
 

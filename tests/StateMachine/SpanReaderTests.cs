@@ -11,7 +11,7 @@ public sealed class SpanReaderTests
         {
             var before = GC.GetAllocatedBytesForCurrentThread();
             var reader = new SpanReader("\u0001kv\0\0"u8, "an entry");
-            _ = (reader.Flag("flag"), reader.Utf8Slice(2, "table").Length, reader.Text(most: 1, "owner"));
+            _ = (reader.Flag("flag"), reader.Utf8Slice(2, "table").Length, reader.Text(maxLength: 1, "owner"));
             return GC.GetAllocatedBytesForCurrentThread() - before;
         }
 

@@ -12,7 +12,7 @@ internal static unsafe class StoreFiles
     /// <param name="write">Gives a batch what is to be written; the families' handles are in the order of their names.</param>
     public static void Make(string folder, IReadOnlyList<string> names, Action<WriteBatch, nint[]> write)
     {
-        RocksLibrary.MakeKnown();
+        RocksLibrary.Initialize();
         var options = RocksApi.rocksdb_options_create();
         RocksApi.rocksdb_options_set_create_if_missing(options, 1);
         RocksApi.rocksdb_options_set_create_missing_column_families(options, 1);
@@ -33,7 +33,7 @@ internal static unsafe class StoreFiles
     /// <summary>The families of a folder.</summary>
     public static IReadOnlyList<string> FamiliesOf(string folder)
     {
-        RocksLibrary.MakeKnown();
+        RocksLibrary.Initialize();
         var options = RocksApi.rocksdb_options_create();
         try
         {

@@ -77,7 +77,7 @@ public sealed class StoreFormatTests : IDisposable
         var held = new RowMetadata(7, 3, 2, lease);
         var record = new byte[RowRecord.LengthOf(held, [1, 2], [3])];
         RowRecord.Write(record, held, [1, 2], [3]);
-        Assert.Equal(held, RowRecord.Read(record).Held);
+        Assert.Equal(held, RowRecord.Read(record).Metadata);
         Assert.Equal([1, 2], RowRecord.Read(record).ContentType.ToArray());
         Assert.Equal([3], RowRecord.Read(record).Value.ToArray());
         Assert.Equal(lease, RowRecord.Read(record).ToRow([9]).Lease);
@@ -89,7 +89,7 @@ public sealed class StoreFormatTests : IDisposable
     {
         var record = new byte[RowRecord.LengthOf(new RowMetadata(1, 1, 1), [], [1])];
         RowRecord.Write(record, new RowMetadata(1, 1, 1), [], [1]);
-        Assert.Equal(1, RowRecord.Read(record).Held.Version);
+        Assert.Equal(1, RowRecord.Read(record).Metadata.Version);
         Assert.Throws<InvariantException>(() => RowRecord.Read([2, .. record.AsSpan(1)]));
         Assert.Throws<InvariantException>(() => RowRecord.Read([1, 4, .. record.AsSpan(2)]));
         Assert.Throws<InvariantException>(() => RowRecord.Read([1, 3, .. record.AsSpan(2)]));

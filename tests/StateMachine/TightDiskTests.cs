@@ -24,7 +24,7 @@ public sealed class TightDiskTests : IDisposable
             {
                 for (var round = 0; round < 50; round++)
                 {
-                    store.Limit(0);
+                    store.SetAvailableSpace(0);
                     store.Do(Delete($"k{round - 1}"), Put($"k{round}"));
                     store.Flush();
                 }
@@ -46,7 +46,7 @@ public sealed class TightDiskTests : IDisposable
             cameAfter = Volatile.Read(ref isRewritten);
         });
 
-        database.Space.GiveBack(() =>
+        database.Space.RunUnlimited(() =>
         {
             writer.Start();
             SpinWait.SpinUntil(() => !writer.IsAlive || writer.ThreadState.HasFlag(ThreadState.WaitSleepJoin));
@@ -66,7 +66,7 @@ public sealed class TightDiskTests : IDisposable
             database.Space.Set(room);
             var writer = new Thread(() => database.Space.BeforeWrite(length));
 
-            Assert.True(database.Space.GiveBack(() =>
+            Assert.True(database.Space.RunUnlimited(() =>
             {
                 writer.Start();
                 return writer.Join(TimeSpan.FromMinutes(1));

@@ -134,7 +134,7 @@ public sealed class TransactionCodecTests
     public void A_definition_without_a_leader_is_of_format_4()
     {
         var define = Transaction.Of(new Operation.Put("$tables", Bytes("carts"), Bytes("{\"key\":\"given\",\"leaderless\":{}}"), "application/json"));
-        var encoded = EntryCodec.EncodeTransactionOf(EntryFormats.OfLeaderless, define);
+        var encoded = EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfLeaderless, define);
         Assert.Equal(4, EntryCodec.FormatOf(encoded));
         Golden.Matches("entry-4-leaderless", EntryCodec.ComposeEntry(default, 1, encoded));
         Assert.True(EntryCodec.ReadTransactions(Golden.Read("entry-4-leaderless")).Next(out var read));
@@ -258,8 +258,8 @@ public sealed class TransactionCodecTests
             new Operation.Put("kv", Bytes("a"), default, null, new LeaseChoice(0, 1)),
             new Operation.GrantLease(1, null)),
         Transaction.Of(new Operation.GrantLease(1, null), new Operation.AcquireLock("l", "o", 1, false, default)),
-        Transaction.Of(new Operation.Get("kv", Bytes(new string('k', FieldLimits.LongestKey + 2)))),
-        Transaction.Of(new Operation.DeleteRange("kv", Bytes(new string('k', FieldLimits.LongestKey + 2)), default)),
+        Transaction.Of(new Operation.Get("kv", Bytes(new string('k', FieldLimits.MaximumLongKeyLength + 2)))),
+        Transaction.Of(new Operation.DeleteRange("kv", Bytes(new string('k', FieldLimits.MaximumLongKeyLength + 2)), default)),
         Transaction.Of(new Operation.Range("kv", default, default, 0)),
         Transaction.Of(new Operation.Add("kv", Bytes("a"), new string('c', 1025), Bytes("1"))),
         Transaction.Of(new Operation.GrantLease(0, null)),

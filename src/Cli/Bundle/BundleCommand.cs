@@ -84,15 +84,15 @@ internal static class BundleCommand
                 bundle[$"{folder}/node.json"] = Text(report with { Options = Redaction.Of(report.Options) }, CliJson.Readable.NodeReport);
             }
 
-            await TryAsync(bundle, $"{folder}/log.txt", async () =>
+            await AddFileAsync(bundle, $"{folder}/log.txt", async () =>
                 Redaction.Of(await client.GetNodeLogAsync(patient.View.Url, lines, _timeLimit, cancellation)));
-            await TryAsync(bundle, $"{folder}/readyz.txt", async () =>
+            await AddFileAsync(bundle, $"{folder}/readyz.txt", async () =>
                 (await client.GetHealthAsync(patient.View.Url, _timeLimit, cancellation)).Report);
         }
     }
 
     /// <summary>Adds a file to the bundle. If the request fails, the file contains the error instead.</summary>
-    private static async Task TryAsync(Dictionary<string, string> bundle, string name, Func<Task<string>> get)
+    private static async Task AddFileAsync(Dictionary<string, string> bundle, string name, Func<Task<string>> get)
     {
         try
         {
@@ -134,7 +134,7 @@ internal static class BundleCommand
         await context.Terminal.Out.WriteLineAsync($"{file} holds:");
         foreach (var (name, bytes) in names)
         {
-            await context.Terminal.Out.WriteLineAsync($"  {name}  {Bytes.Show(bytes)}");
+            await context.Terminal.Out.WriteLineAsync($"  {name}  {Bytes.Format(bytes)}");
         }
 
         await context.Terminal.Out.WriteLineAsync("No keys, values, tokens or passwords are in it; addresses, folders and names of nodes are.");

@@ -44,10 +44,10 @@ internal static class AddCommand
             {
                 result = await client.Transaction().Then(adding).CommitAsync(options, context.Cancellation);
             }
-            catch (RaftClusterException refused)
-                when (refused.Code == "conflict" && context.Parsed.GetValue(table) is null)
+            catch (RaftClusterException rejected)
+                when (rejected.Code == "conflict" && context.Parsed.GetValue(table) is null)
             {
-                return (Failure.Of(refused)! with { Hint = await HintAsync(context, client, name) }).Report(
+                return (Failure.Of(rejected)! with { Hint = await HintAsync(context, client, name) }).Report(
                     terminal, context.Json);
             }
 

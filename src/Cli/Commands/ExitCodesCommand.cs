@@ -21,7 +21,7 @@ internal static class ExitCodesCommand
             var list = new ListOutput(context, "exit codes", ">code", "meaning");
             foreach (var (code, meaning) in ExitCodes.All)
             {
-                list.Add([Numbers.Show(code), meaning], $"{code,3}  {meaning}");
+                list.Add([Numbers.Format(code), meaning], $"{code,3}  {meaning}");
             }
 
             list.End();

@@ -22,7 +22,7 @@ internal static class FailoverCommand
         var command = new Command("failover", "Makes a node the leader if there is none. A live leader stays.") { to };
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
-            if ((context.Parsed.GetValue(to) ?? await BestAsync(client, context.Nodes, context.Cancellation)) is not { } node)
+            if ((context.Parsed.GetValue(to) ?? await BestCandidateAsync(client, context.Nodes, context.Cancellation)) is not { } node)
             {
                 return context.Fail(
                     ExitCodes.Unavailable, "unreachable", "no node could be reached",
@@ -37,9 +37,9 @@ internal static class FailoverCommand
     /// <summary>
     /// Returns the node most likely to win. The voters decide by their own logs, so a wrong guess does no harm.
     /// </summary>
-    private static async Task<string?> BestAsync(RaftClusterClient client, IEnumerable<Uri> endpoints, CancellationToken cancellation)
+    private static async Task<string?> BestCandidateAsync(RaftClusterClient client, IEnumerable<Uri> endpoints, CancellationToken cancellation)
     {
-        var views = await Task.WhenAll(endpoints.Select(at => NodeView.AskAsync(client, at, _timeLimit, cancellation)));
+        var views = await Task.WhenAll(endpoints.Select(at => NodeView.QueryAsync(client, at, _timeLimit, cancellation)));
         return views.All(view => view.Status is null) && views.FirstOrDefault(view => view.Denied is not null) is { Denied: { } denied }
             ? throw denied
             : views

@@ -45,7 +45,7 @@ internal static class GetCommand
         }
 
         await terminal.OutBytes.FlushAsync(context.Cancellation);
-        await RowText.SayExpiryAsync(terminal, row);
+        await RowText.PrintExpiryAsync(terminal, row);
         return ExitCodes.Ok;
     }
 }

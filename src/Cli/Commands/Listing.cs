@@ -12,10 +12,10 @@ internal static class Listing
     private const int Screenful = 100;
 
     /// <summary>The maximum displayed length of a key. A kv key could fill thousands of lines.</summary>
-    private const int LongestKey = 256;
+    private const int MaxKeyLength = 256;
 
     /// <summary>The number of characters to buffer before printing.</summary>
-    private const int AtOnce = 32 << 10;
+    private const int BufferChars = 32 << 10;
 
     internal static async Task<int> CountAsync(CommandContext context, Task<long> counting)
     {
@@ -66,11 +66,11 @@ return LinesAsync(context, query, list(query));
         await foreach (var row in rows)
         {
             _ = lines.Append(lineOf(row)).Append('\n');
-            if (lines.Length >= AtOnce)
+            if (lines.Length >= BufferChars)
             {
                 await context.Terminal.Out.WriteAsync(lines);
                 _ = lines.Clear();
-                if (context.Terminal.IsUnread())
+                if (context.Terminal.IsReaderGone())
                 {
                     return ExitCodes.Ok;
                 }
@@ -98,7 +98,7 @@ return LinesAsync(context, query, list(query));
         {
             string?[] cells =
             [
-                RowText.Shortened(RowText.Escaped(row.Key), LongestKey),
+                RowText.Shortened(RowText.Escaped(row.Key), MaxKeyLength),
                 row.Revision.ToString(CultureInfo.InvariantCulture),
                 row.Version.ToString(CultureInfo.InvariantCulture),
                 expires ? RowText.Expiry(row) : null,

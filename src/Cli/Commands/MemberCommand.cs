@@ -8,7 +8,7 @@ namespace RaftCluster.Cli;
 /// <summary><c>raftctl member</c>: lists and changes the cluster's members.</summary>
 internal static class MemberCommand
 {
-    private static readonly string[] _ways = ["auto", "manual", "never"];
+    private static readonly string[] _promotionModes = ["auto", "manual", "never"];
 
     internal static Command Create(Terminal terminal, GlobalOptions globals) => new("member", "Shows and changes the members.")
     {
@@ -141,7 +141,7 @@ var peer = Peer();
 var cancellation = context.Cancellation;
             var gone = parsed.GetRequiredValue(old);
 var replacement = parsed.GetRequiredValue(id);
-            if (WhyNot((await client.Members.ListAsync(cancellation)).Members, gone, replacement) is { } why)
+            if (ValidateReplacement((await client.Members.ListAsync(cancellation)).Members, gone, replacement) is { } why)
             {
                 throw new ArgumentException(why);
             }
@@ -159,7 +159,7 @@ var replacement = parsed.GetRequiredValue(id);
     /// the original number of voters. But if the removal would reduce fault tolerance, the two were ordinary members
     /// all along.
     /// </summary>
-    private static string? WhyNot(IReadOnlyList<ListedMember> members, string gone, string replacement)
+    private static string? ValidateReplacement(IReadOnlyList<ListedMember> members, string gone, string replacement)
     {
         var voters = members.Count(member => member.Role == "voter");
         if (members.All(member => member.Id != gone))
@@ -260,15 +260,15 @@ return null;
         {
             var isLearner = member.Role == "learner";
             string[] promotion = isShort ? [] : [isLearner ? Markup.Escape(member.Promote ?? "-") : ""];
-            string[] match = isShort ? [] : [Numbers.Show(member.MatchIndex)];
+            string[] match = isShort ? [] : [Numbers.Format(member.MatchIndex)];
             string[] peer = hasPeer ? [Markup.Escape(member.Peer ?? "-")] : [];
-            string[] place = isPlaced ? [Markup.Escape(member.Zone ?? "-"), Numbers.Show(member.Weight)] : [];
+            string[] place = isPlaced ? [Markup.Escape(member.Zone ?? "-"), Numbers.Format(member.Weight)] : [];
             _ = table.AddRow([
                 Markup.Escape(member.Id),
                 isLearner ? "[yellow]learner[/]" : Markup.Escape(member.Role ?? "-"),
                 .. promotion,
                 .. match,
-                Numbers.Show(member.Lag),
+                Numbers.Format(member.Lag),
                 member.LastContactMs is { } ms ? Durations.Short(TimeSpan.FromMilliseconds(ms)) : "never",
                 Markup.Escape(member.Url?.GetLeftPart(UriPartial.Authority) ?? "-"),
                 .. peer,
@@ -294,7 +294,7 @@ return null;
         };
         option.Validators.Add(result =>
         {
-            if (result.GetValueOrDefault<string>() is { } way && !_ways.Contains(way))
+            if (result.GetValueOrDefault<string>() is { } way && !_promotionModes.Contains(way))
             {
                 result.AddError("--promote is auto, manual or never.");
             }

@@ -13,10 +13,10 @@ internal static class NodeTool
     /// <summary>Runs the program.</summary>
     /// <param name="context">The command.</param>
     /// <param name="words">The program's arguments.</param>
-    /// <param name="doing">Returns the progress text for a terminal; null for quick work.</param>
+    /// <param name="progress">Returns the progress text for a terminal; null for quick work.</param>
     /// <returns>The exit code.</returns>
     internal static async Task<int> RunAsync(
-        CommandContext context, IEnumerable<string> words, Func<string>? doing = null)
+        CommandContext context, IEnumerable<string> words, Func<string>? progress = null)
     {
         try
         {
@@ -24,7 +24,7 @@ internal static class NodeTool
             var terminal = context.Terminal;
 
             // Hold the output back until the progress line is gone.
-            start.RedirectStandardOutput = start.RedirectStandardError = doing is not null && terminal.IsInteractive;
+            start.RedirectStandardOutput = start.RedirectStandardError = progress is not null && terminal.IsInteractive;
             using var process = Process.Start(start)!;
             try
             {
@@ -33,10 +33,10 @@ internal static class NodeTool
                     var reading = Task.WhenAll(
                         process.StandardError.ReadToEndAsync(context.Cancellation),
                         process.StandardOutput.ReadToEndAsync(context.Cancellation));
-                    var said = await new ProgressLine(terminal).WhileAsync(
-                        reading.WaitAsync(context.Cancellation), doing!);
-                    await terminal.Error.WriteAsync(said[0]);
-                    await terminal.Out.WriteAsync(said[1]);
+                    var output = await new ProgressLine(terminal).WhileAsync(
+                        reading.WaitAsync(context.Cancellation), progress!);
+                    await terminal.Error.WriteAsync(output[0]);
+                    await terminal.Out.WriteAsync(output[1]);
                 }
 
                 await process.WaitForExitAsync(context.Cancellation);
@@ -49,7 +49,7 @@ internal static class NodeTool
 
             return process.ExitCode;
         }
-        catch (Exception failed) when (failed is Win32Exception or UpRefusedException)
+        catch (Exception failed) when (failed is Win32Exception or UpRejectedException)
         {
             return context.Fail(ExitCodes.Local, "node-program", failed.Message);
         }

@@ -31,13 +31,13 @@ internal static class OtherForm
 
     /// <summary>Returns a hint if a row exists under the key's other normalization.</summary>
     /// <param name="key">The key that was not found.</param>
-    /// <param name="isThere">Checks whether a key exists.</param>
+    /// <param name="exists">Checks whether a key exists.</param>
     /// <returns>The advice; null for none.</returns>
-    internal static async Task<string?> FindAsync(string key, Func<string, Task<bool>> isThere)
+    internal static async Task<string?> FindAsync(string key, Func<string, Task<bool>> exists)
     {
         foreach (var other in Ascii.IsValid(key) ? [] : (string[])[Spelt(key, together: true), Spelt(key, together: false)])
         {
-            if (other != key && await isThere(other))
+            if (other != key && await exists(other))
             {
                 return $"There is one whose key looks the same and has its accents spelt the other way (Unicode's NFC and NFD): \"$(printf '{Octal(other)}')\" names it.";
             }

@@ -21,15 +21,15 @@ internal static class ScopeAdvice
             var literal = $"--guard '{prefix}' guards the keys of {table} that begin with '{prefix}'";
             if (table != "kv" && await IsTableAsync(context, client, table) is false)
             {
-                await SayAsync(context, $"{literal}, and there is no table '{table}' yet.");
+                await WarnAsync(context, $"{literal}, and there is no table '{table}' yet.");
             }
             else if (prefix.Contains(',', StringComparison.Ordinal) || prefix.Contains("/ ", StringComparison.Ordinal))
             {
-                await SayAsync(context, $"{literal}. It is not a list: repeat --guard for each prefix.");
+                await WarnAsync(context, $"{literal}. It is not a list: repeat --guard for each prefix.");
             }
             else if (first == table || await IsTableAsync(context, client, first) is true)
             {
-                await SayAsync(
+                await WarnAsync(
                     context,
                     $"{literal}. For rows of the table {first}, write --guard-table {first} --guard '{rest}'.");
             }
@@ -45,7 +45,7 @@ internal static class ScopeAdvice
             var table = limit.Split('/')[0];
             if (await IsTableAsync(context, client, table) is false)
             {
-                await SayAsync(
+                await WarnAsync(
                     context,
                     $"--on '{limit}' names the table '{table}', which does not exist yet. "
                     + $"For keys of kv, write --on 'kv/{limit}'.");
@@ -72,6 +72,6 @@ internal static class ScopeAdvice
         }
     }
 
-    private static Task SayAsync(CommandContext context, string advice) =>
+    private static Task WarnAsync(CommandContext context, string advice) =>
         context.Terminal.Error.WriteLineAsync($"raftctl: {RowText.Printable(advice)}");
 }

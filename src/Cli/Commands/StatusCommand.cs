@@ -15,9 +15,9 @@ internal static class StatusCommand
     /// <summary>
     /// The column count of the narrowest table, which omits the addresses. They are then printed below it.
     /// </summary>
-    private const int ShortestColumns = 6;
+    private const int NarrowestColumnCount = 6;
 
-    private static readonly string[] _parts =
+    private static readonly string[] _diskCategories =
         ["rows", "copies", "log", "spare", "snapshots", "backups", "aside", "other", "free", "total", "reserve"];
 
     internal static Command Create(Terminal terminal, GlobalOptions globals)
@@ -37,19 +37,19 @@ internal static class StatusCommand
     internal static async Task<ImmutableArray<NodeView>> ViewsAsync(
         RaftClusterClient client, ImmutableArray<Uri> endpoints, TimeSpan timeLimit, CancellationToken cancellation)
     {
-        var views = await Task.WhenAll(endpoints.Select(at => NodeView.AskAsync(client, at, timeLimit, cancellation)));
+        var views = await Task.WhenAll(endpoints.Select(at => NodeView.QueryAsync(client, at, timeLimit, cancellation)));
         var known = views.Where(view => view.Status is not null).Select(view => view.Status!.Node).ToHashSet();
         var members = views.SelectMany(view => view.Status?.Members ?? []).DistinctBy(member => member.Id).ToArray();
         var others = members.Where(member => member.Url is not null && !known.Contains(member.Id) && !endpoints.Contains(member.Url));
-        var more = await Task.WhenAll(others.Select(member => NodeView.AskAsync(client, member.Url!, timeLimit, cancellation)));
-        if (views.Concat(more).All(view => view.Status is null) && views.Select(view => view.Denied).FirstOrDefault(denied => denied is not null) is { } told)
+        var more = await Task.WhenAll(others.Select(member => NodeView.QueryAsync(client, member.Url!, timeLimit, cancellation)));
+        if (views.Concat(more).All(view => view.Status is null) && views.Select(view => view.Denied).FirstOrDefault(denied => denied is not null) is { } rejection)
         {
             // The nodes are reachable, and the problem is the token.
-            throw told;
+            throw rejection;
         }
 
         // Two endpoints may lead to the same node; it is shown once.
-        return [.. NodeView.WithoutStrangers([.. views.Concat(more)
+        return [.. NodeView.MarkForeignNodes([.. views.Concat(more)
             .Select(view => view with { Id = view.Status?.Node ?? members.FirstOrDefault(member => member.Url == view.Url)?.Id })])
             .DistinctBy(view => view.Id ?? view.Url.AbsoluteUri)
             .OrderBy(view => view.Id, StringComparer.Ordinal)];
@@ -66,7 +66,7 @@ internal static class StatusCommand
             var canvas = context.Terminal.Canvas;
             var table = canvas.Fitting(TableOf(report), ShortOf(report, withAddress: true), ShortOf(report, withAddress: false));
             canvas.Write(table);
-            if (table.Columns.Count == ShortestColumns)
+            if (table.Columns.Count == NarrowestColumnCount)
             {
                 report.Views.ToList().ForEach(view => context.Terminal.Out.WriteLine($"{view.Id ?? "?"}: {view.Url.GetLeftPart(UriPartial.Authority)}"));
             }
@@ -83,7 +83,7 @@ internal static class StatusCommand
 
             foreach (var view in report.Views.Where(view => view.Status is null))
             {
-                await context.Terminal.Error.WriteLineAsync($"raftctl: {view.Id ?? view.Url.Authority} {(view.IsStranger ? "is none of these" : view.Denied is not null ? "refuses to say" : "is unreachable")}: {view.Failure}");
+                await context.Terminal.Error.WriteLineAsync($"raftctl: {view.Id ?? view.Url.Authority} {(view.IsForeign ? "is none of these" : view.Denied is not null ? "refuses to say" : "is unreachable")}: {view.Failure}");
             }
         }
 
@@ -150,7 +150,7 @@ internal static class StatusCommand
             .AddColumns(withAddress ? ["http"] : []);
         foreach (var view in report.Views)
         {
-            var free = view.Status?.Disk is not { } disk ? "-" : disk.Low ? $"[red]{Bytes.Show(disk.Free)}[/]" : Bytes.Show(disk.Free);
+            var free = view.Status?.Disk is not { } disk ? "-" : disk.Low ? $"[red]{Bytes.Format(disk.Free)}[/]" : Bytes.Format(disk.Free);
             string[] address = withAddress ? [AddressOf(view)] : [];
             _ = table.AddRow([
                 .. Names(report, view), .. Figures(view, status => status.Term, status => status.Revision), LagOf(report, view), free, .. address]);
@@ -174,26 +174,26 @@ internal static class StatusCommand
     ];
 
     private static IEnumerable<string> Figures(NodeView view, params IEnumerable<Func<ClusterStatus, long>> figures) =>
-        figures.Select(figure => Numbers.Show(view.Status is { } status ? figure(status) : null));
+        figures.Select(figure => Numbers.Format(view.Status is { } status ? figure(status) : null));
 
     private static string LagOf(StatusReport report, NodeView view) =>
-        view.Status is not null && report.SnapshotPercentOf(view) is { } percent ? $"snapshot {percent} %" : Numbers.Show(report.LagOf(view));
+        view.Status is not null && report.SnapshotPercentOf(view) is { } percent ? $"snapshot {percent} %" : Numbers.Format(report.LagOf(view));
 
     private static string AddressOf(NodeView view) => Markup.Escape(view.Url.GetLeftPart(UriPartial.Authority));
 
     private static string DiskOf(DiskInfo? disk) => disk switch
     {
         null => "-",
-        { Low: true } => $"[red]low: {Bytes.Show(disk.Free)} free[/]",
-        _ => $"{Bytes.Show(disk.Free)} free",
+        { Low: true } => $"[red]low: {Bytes.Format(disk.Free)} free[/]",
+        _ => $"{Bytes.Format(disk.Free)} free",
     };
 
     private static Table DisksOf(StatusReport report)
     {
-        var table = new Table().Border(TableBorder.Rounded).AddColumn("disk").AddNumbers(_parts);
+        var table = new Table().Border(TableBorder.Rounded).AddColumn("disk").AddNumbers(_diskCategories);
         foreach (var (node, sizes) in SizesOf(report))
         {
-            _ = table.AddRow([node, .. sizes.Select(Bytes.Show)]);
+            _ = table.AddRow([node, .. sizes.Select(Bytes.Format)]);
         }
 
         return table;
@@ -205,9 +205,9 @@ internal static class StatusCommand
         var nodes = SizesOf(report).ToList();
         var table = new Table().Border(TableBorder.Rounded).AddColumn("disk")
             .AddNumbers([.. nodes.Select(static each => each.Node)]);
-        foreach (var (at, part) in _parts.Index())
+        foreach (var (at, part) in _diskCategories.Index())
         {
-            _ = table.AddRow([part, .. nodes.Select(each => Bytes.Show(each.Sizes[at]))]);
+            _ = table.AddRow([part, .. nodes.Select(each => Bytes.Format(each.Sizes[at]))]);
         }
 
         return table;

@@ -7,7 +7,7 @@ namespace RaftCluster.Cli;
 internal sealed record NodeView(string? Id, Uri Url, ClusterStatus? Status, string? Failure)
 {
     /// <summary>Whether the node responded but belongs to another cluster.</summary>
-    internal bool IsStranger { get; private init; }
+    internal bool IsForeign { get; private init; }
 
     /// <summary>The node's rejection of a missing or insufficient token; null otherwise.</summary>
     internal RaftClusterException? Denied { get; private init; }
@@ -21,7 +21,7 @@ internal sealed record NodeView(string? Id, Uri Url, ClusterStatus? Status, stri
     /// Marks the nodes whose cluster id differs from the majority's. A node that lost its disk and knows no other node
     /// starts a new cluster, which must not be mistaken for this one.
     /// </summary>
-    internal static IEnumerable<NodeView> WithoutStrangers(IReadOnlyCollection<NodeView> views)
+    internal static IEnumerable<NodeView> MarkForeignNodes(IReadOnlyCollection<NodeView> views)
     {
         var own = views.Select(view => view.Status).OfType<ClusterStatus>().GroupBy(status => status.Id)
             .MaxBy(cluster => (cluster.Count(), cluster.Max(status => status.Members.Count)))?.Key;
@@ -29,11 +29,11 @@ internal sealed record NodeView(string? Id, Uri Url, ClusterStatus? Status, stri
         {
             Status = null,
             Failure = $"it belongs to another cluster, {view.Status.Id}",
-            IsStranger = true,
+            IsForeign = true,
         });
     }
 
-    internal static async Task<NodeView> AskAsync(
+    internal static async Task<NodeView> QueryAsync(
         RaftClusterClient client, Uri endpoint, TimeSpan timeLimit, CancellationToken cancellation)
     {
         try

@@ -25,7 +25,7 @@ internal static class UpgradeCommand
         catch (RaftClusterException old) when (old.Code is "not-supported" || old.Problem?.Status is 404)
         {
             return context.Fail(
-                ExitCodes.Refused,
+                ExitCodes.Rejected,
                 "not-supported",
                 old.Problem is { Status: not 404, Detail: { } why }
                     ? why

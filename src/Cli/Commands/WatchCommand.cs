@@ -71,7 +71,7 @@ internal static class WatchCommand
             await foreach (var change in feed.WithCancellation(context.Cancellation))
             {
                 await ShowAsync(context, change);
-                if (--limit == 0 || context.Terminal.IsUnread())
+                if (--limit == 0 || context.Terminal.IsReaderGone())
                 {
                     return ExitCodes.Ok;
                 }
@@ -80,11 +80,11 @@ internal static class WatchCommand
         catch (OperationCanceledException)
         {
             // An interrupt is the normal way to end this command.
-            await SayWhereAsync(context, feed);
+            await PrintResumePointAsync(context, feed);
         }
         catch (ClusterUnavailableException)
         {
-            await SayWhereAsync(context, feed);
+            await PrintResumePointAsync(context, feed);
             throw;
         }
 
@@ -114,7 +114,7 @@ internal static class WatchCommand
         await context.Terminal.Out.FlushAsync(context.Cancellation);
     }
 
-    private static async Task SayWhereAsync(CommandContext context, ChangeFeed feed)
+    private static async Task PrintResumePointAsync(CommandContext context, ChangeFeed feed)
     {
         if (feed.Next is { } next)
         {

@@ -64,7 +64,7 @@ internal sealed class WriteOptionsOf
                 result.AddError("--if-match and --if-none-match exclude each other.");
             }
 
-            if (result.Given(_key) is { } key && KeyFault(key) is { } fault)
+            if (result.Given(_key) is { } key && ValidateKey(key) is { } fault)
             {
                 result.AddError($"--idempotency-key: {fault}");
             }
@@ -80,7 +80,7 @@ internal sealed class WriteOptionsOf
         {
             When = match == Precondition.None ? context.Parsed.GetValue(_ifNoneMatch) : match,
             Durability = context.Parsed.GetValue(_durability),
-            Fences = context.Parsed.GetValue(_fences) is { Length: > 0 } fences ? [.. fences] : Surrounding(context),
+            Fences = context.Parsed.GetValue(_fences) is { Length: > 0 } fences ? [.. fences] : AmbientFences(context),
             Idempotency = context.Parsed.GetValue(_key) is null
                 ? Idempotency.NewKey(context.IdempotencyKey)
                 : Idempotency.Key(context.IdempotencyKey),
@@ -91,7 +91,7 @@ internal sealed class WriteOptionsOf
     internal bool IsForNew(ParseResult parsed) => parsed.GetResult(_ifNoneMatch) is not null;
 
     /// <summary>Returns the fence of the lock under which this process runs, if any.</summary>
-    private static ImmutableArray<Fence> Surrounding(CommandContext context) => context.Terminal.Environment("RAFT_FENCE")?.Trim() switch
+    private static ImmutableArray<Fence> AmbientFences(CommandContext context) => context.Terminal.Environment("RAFT_FENCE")?.Trim() switch
     {
         null or "" => [],
         var text => Fence.TryParse(text, out var fence)
@@ -109,7 +109,7 @@ internal sealed class WriteOptionsOf
         return fence;
     }
 
-    private static string? KeyFault(string key)
+    private static string? ValidateKey(string key)
     {
         try
         {

@@ -34,18 +34,18 @@ internal static class WriteReport
 
         switch (result)
         {
-            case PutResult.Refused refused:
-                return Refusal.Report(context, key, options.When, refused.CurrentRevision);
+            case PutResult.Refused rejected:
+                return Rejection.Report(context, key, options.When, rejected.CurrentRevision);
             case PutResult.NotFound:
                 return context.Fail(ExitCodes.NotFound, "not-found", $"there is no row '{key}'");
             case PutResult.Written done:
-                await SayAsync(context, string.Create(
+                await PrintAsync(context, string.Create(
                     CultureInfo.InvariantCulture,
                     $"{line.Result}, revision {done.Revision}, version "
                     + $"{done.Version}{On(done.Copies)}{Beside(done.Conflicts)}"), result.Replayed);
                 return ExitCodes.Ok;
             default:
-                await SayAsync(context, "accepted by the leader, not replicated yet", result.Replayed);
+                await PrintAsync(context, "accepted by the leader, not replicated yet", result.Replayed);
                 return ExitCodes.Ok;
         }
     }
@@ -62,8 +62,8 @@ internal static class WriteReport
                 DeleteResult.Deleted done => new DeleteLine(key, prefix, "deleted", done.Revision, done.Count, Replayed: replayed, Copies: done.Copies?.ToString()),
                 DeleteResult.Accepted => new DeleteLine(key, prefix, "accepted", Replayed: replayed),
                 DeleteResult.NotFound => new DeleteLine(key, prefix, "not-found", Replayed: replayed),
-                DeleteResult.Refused refused =>
-                    new DeleteLine(key, prefix, "refused", CurrentRevision: refused.CurrentRevision, Replayed: replayed),
+                DeleteResult.Refused rejected =>
+                    new DeleteLine(key, prefix, "refused", CurrentRevision: rejected.CurrentRevision, Replayed: replayed),
                 _ => throw new InvalidOperationException($"no such result: {result}"),
             };
             await context.Terminal.Out.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.DeleteLine));
@@ -77,21 +77,21 @@ internal static class WriteReport
 
         switch (result)
         {
-            case DeleteResult.Refused refused:
-                return Refusal.Report(context, key ?? prefix ?? "", options.When, refused.CurrentRevision);
+            case DeleteResult.Refused rejected:
+                return Rejection.Report(context, key ?? prefix ?? "", options.When, rejected.CurrentRevision);
             case DeleteResult.NotFound:
                 return context.Fail(ExitCodes.NotFound, "not-found", $"there is no row '{key}'");
             case DeleteResult.Deleted { Count: 0, Copies: not null }:
-                await SayAsync(
+                await PrintAsync(
                     context, "the row stays: it has a write that the context does not show", result.Replayed);
                 return ExitCodes.Ok;
             case DeleteResult.Deleted deleted:
-                await SayAsync(context, string.Create(
+                await PrintAsync(context, string.Create(
                     CultureInfo.InvariantCulture,
                     $"deleted {deleted.Count} {(deleted.Count == 1 ? "row" : "rows")}, revision {deleted.Revision}{On(deleted.Copies)}"), result.Replayed);
                 return ExitCodes.Ok;
             default:
-                await SayAsync(context, "accepted by the leader, not replicated yet", result.Replayed);
+                await PrintAsync(context, "accepted by the leader, not replicated yet", result.Replayed);
                 return ExitCodes.Ok;
         }
     }
@@ -102,6 +102,6 @@ internal static class WriteReport
     private static string On(CopyCount? copies) => copies is { } count ? string.Create(CultureInfo.InvariantCulture, $", on {count.Having} of {count.Total} disks") : "";
 
     /// <summary>Prints a line about a write.</summary>
-    internal static Task SayAsync(CommandContext context, string line, bool replayed) =>
+    internal static Task PrintAsync(CommandContext context, string line, bool replayed) =>
         context.Terminal.Out.WriteLineAsync(replayed ? line + " (done before, under the same idempotency key)" : line);
 }

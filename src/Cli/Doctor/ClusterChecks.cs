@@ -15,7 +15,7 @@ internal static class ClusterChecks
     private static IEnumerable<Finding> Quorum(IReadOnlyList<Patient> patients)
     {
         const string check = "quorum";
-        foreach (var patient in patients.Where(patient => patient.View.IsStranger))
+        foreach (var patient in patients.Where(patient => patient.View.IsForeign))
         {
             yield return new Finding(
                 Severity.Critical, "cluster", patient.Name, $"{patient.View.Url.GetLeftPart(UriPartial.Authority)} responds, but {patient.View.Failure}",
@@ -30,7 +30,7 @@ internal static class ClusterChecks
                 "--token-file, RAFT_TOKEN_FILE and RAFT_TOKEN name a token; the node may not know a new token yet.");
         }
 
-        foreach (var patient in patients.Where(patient => patient.View is { Status: null, IsStranger: false, Denied: null }))
+        foreach (var patient in patients.Where(patient => patient.View is { Status: null, IsForeign: false, Denied: null }))
         {
             yield return new Finding(
                 Severity.Warning, "reachable", patient.Name, $"no response from {patient.View.Url.GetLeftPart(UriPartial.Authority)}: {patient.View.Failure}",
@@ -56,24 +56,24 @@ internal static class ClusterChecks
             .Where(patient => patient.View.Status is { Rebuilding: null } own && (own.LastIndex > 0 || !hasBegun))
             .Select(patient => patient.Name).Intersect(voters).Count();
         var quorum = (voters.Count / 2) + 1;
-        var said = $"{up} of {voters.Count} voters work, {quorum} are needed";
+        var message = $"{up} of {voters.Count} voters work, {quorum} are needed";
         var empty = patients.Count(patient => hasBegun && patient.View.Status?.LastIndex == 0);
         yield return (up - quorum, voters.Count) switch
         {
             ( < 0, _) when voters.Count - empty < quorum => new Finding(
-                Severity.Critical, check, null, $"{said}: {empty} have empty folders, and give no vote",
+                Severity.Critical, check, null, $"{message}: {empty} have empty folders, and give no vote",
                 "Start them on their old disks. If those are lost, stop the empty nodes first, and then run "
                 + "'raftctl recover' on the folders that are left."),
             ( < 0, _) => new Finding(
-                Severity.Critical, check, null, $"{said}: nothing can be written, and no fresh read served",
+                Severity.Critical, check, null, $"{message}: nothing can be written, and no fresh read served",
                 "Start the nodes that are away; none of the data is lost by waiting."),
             (0, 1) => new Finding(
-                Severity.Note, check, null, $"{said}: this is a single-node cluster, with no redundancy"),
+                Severity.Note, check, null, $"{message}: this is a single-node cluster, with no redundancy"),
             (0, _) => new Finding(
-                Severity.Warning, check, null, $"{said}: one more failure stops all writes",
+                Severity.Warning, check, null, $"{message}: one more failure stops all writes",
                 "Bring back the nodes that are away, or are being rebuilt, before any maintenance."),
             (var spare, _) => new Finding(
-                Severity.Good, check, null, string.Create(CultureInfo.InvariantCulture, $"{said}: {spare} more can fail")),
+                Severity.Good, check, null, string.Create(CultureInfo.InvariantCulture, $"{message}: {spare} more can fail")),
         };
     }
 
@@ -151,11 +151,11 @@ internal static class ClusterChecks
         }
         else if (same.Count > 0)
         {
-            var most = same.MaxBy(group => group.Count())!;
+            var max = same.MaxBy(group => group.Count())!;
             yield return new Finding(
                 Severity.Good, check, null,
-                most.Count() > 1
-                    ? $"{most.Count()} nodes at revision {most.Key} have the same state hash"
+                max.Count() > 1
+                    ? $"{max.Count()} nodes at revision {max.Key} have the same state hash"
                     : "no two nodes were at the same revision when queried; each compares itself with the leader at every request");
         }
     }
@@ -163,26 +163,26 @@ internal static class ClusterChecks
     private static IEnumerable<Finding> Clocks(IReadOnlyList<Patient> patients)
     {
         const string check = "clock";
-        var told = patients.Where(patient => patient.Report is not null).ToList();
-        if (told.Count == 0)
+        var reporting = patients.Where(patient => patient.Report is not null).ToList();
+        if (reporting.Count == 0)
         {
             yield break;
         }
 
-        var slowest = told.MinBy(patient => patient.ClockMs)!;
-var fastest = told.MaxBy(patient => patient.ClockMs)!;
-        var apart = fastest.ClockMs - slowest.ClockMs;
-var doubt = fastest.DoubtMs + slowest.DoubtMs;
-        var limit = told.Min(patient => patient.Report!.MaxClockSkewMs);
-        var said = told.Count == 1
-            ? $"{Ms(Math.Abs(told[0].ClockMs))} apart from this machine's, give or take {Ms(told[0].DoubtMs)}"
-            : $"{slowest.Name}'s and {fastest.Name}'s are {Ms(apart)} apart, give or take {Ms(doubt)}; {Ms(limit)} is too much (--max-clock-skew)";
-        apart = told.Count == 1 ? 0 : Math.Max(0, apart - doubt);
+        var slowest = reporting.MinBy(patient => patient.ClockOffsetMs)!;
+var fastest = reporting.MaxBy(patient => patient.ClockOffsetMs)!;
+        var apart = fastest.ClockOffsetMs - slowest.ClockOffsetMs;
+var uncertainty = fastest.UncertaintyMs + slowest.UncertaintyMs;
+        var limit = reporting.Min(patient => patient.Report!.MaxClockSkewMs);
+        var message = reporting.Count == 1
+            ? $"{Ms(Math.Abs(reporting[0].ClockOffsetMs))} apart from this machine's, give or take {Ms(reporting[0].UncertaintyMs)}"
+            : $"{slowest.Name}'s and {fastest.Name}'s are {Ms(apart)} apart, give or take {Ms(uncertainty)}; {Ms(limit)} is too much (--max-clock-skew)";
+        apart = reporting.Count == 1 ? 0 : Math.Max(0, apart - uncertainty);
         yield return apart >= limit
-            ? new Finding(Severity.Critical, check, null, said, "Set the clocks, by NTP or chrony: history goes by what most of them say, and a node that starts with a clock behind its history waits.")
+            ? new Finding(Severity.Critical, check, null, message, "Set the clocks, by NTP or chrony: history goes by what most of them say, and a node that starts with a clock behind its history waits.")
             : apart >= limit / 10
-                ? new Finding(Severity.Warning, check, null, said, "See that NTP or chrony runs and is in step on both.")
-                : new Finding(Severity.Good, check, null, said);
+                ? new Finding(Severity.Warning, check, null, message, "See that NTP or chrony runs and is in step on both.")
+                : new Finding(Severity.Good, check, null, message);
     }
 
     private static IEnumerable<Finding> Versions(IReadOnlyList<Patient> patients)

@@ -44,12 +44,12 @@ internal static class DoctorCommand
         // Query one at a time, because concurrent queries would slow each other down.
         foreach (var view in views)
         {
-            patients.Add(await Patient.AskAsync(client, view, timeLimit, context.Terminal.Time, context.Cancellation));
+            patients.Add(await Patient.QueryAsync(client, view, timeLimit, context.Terminal.Time, context.Cancellation));
         }
 
-        var sites = views.Any(static view => view.Status?.Role == "leader") ? await SiteChecks.AskAsync(client, timeLimit, context.Cancellation) : [];
+        var sites = views.Any(static view => view.Status?.Role == "leader") ? await SiteChecks.RunAsync(client, timeLimit, context.Cancellation) : [];
         var subscriptions = views.Any(static view => view.Status?.Role == "leader")
-            ? await SubscriptionChecks.AskAsync(client, timeLimit, context.Cancellation)
+            ? await SubscriptionChecks.RunAsync(client, timeLimit, context.Cancellation)
             : [];
         return (patients, new Examination([.. Examine(patients).Findings, .. sites, .. subscriptions]));
     }
@@ -105,7 +105,7 @@ internal static class DoctorCommand
             0, disk.Total - disk.Free - disk.Rows - disk.Copies - disk.Log - disk.Spare - disk.Snapshots);
         return new Rows(
             new Markup($"[bold]{Markup.Escape(patient.Name)}[/] {Markup.Escape(disk.Folder ?? "")}"),
-            new BreakdownChart().UseValueFormatter(value => Bytes.Show((long)value))
+            new BreakdownChart().UseValueFormatter(value => Bytes.Format((long)value))
                 .AddItem("rows", disk.Rows, Color.Blue)
                 .AddItems(disk.Copies > 0
                     ? [new BreakdownChartItem("copies", disk.Copies, Color.Teal)]

@@ -18,7 +18,7 @@ internal static class NodeChecks
     internal static IEnumerable<Finding> Of(Patient patient, long? lag) =>
     [
         .. Disk(patient), .. Sync(patient), .. State(patient, lag), .. Elections(patient), .. Retention(patient), .. Certificate(patient), .. Backups(patient), .. Clock(patient),
-        .. Snapshot(patient), .. CopyChecks.Of(patient),
+        .. Snapshot(patient), .. ReplicaChecks.Of(patient),
     ];
 
     private static IEnumerable<Finding> Disk(Patient patient)
@@ -29,25 +29,25 @@ internal static class NodeChecks
             yield break;
         }
 
-        var said = $"{Bytes.Show(disk.Free)} of {Bytes.Show(disk.Total)} are free at {disk.Folder}; reserve {Bytes.Show(disk.Reserve)}, "
-            + $"to rewrite files {Bytes.Show(disk.Working)}";
+        var message = $"{Bytes.Format(disk.Free)} of {Bytes.Format(disk.Total)} are free at {disk.Folder}; reserve {Bytes.Format(disk.Reserve)}, "
+            + $"to rewrite files {Bytes.Format(disk.Working)}";
         var needed = disk.Reserve + disk.Working;
         yield return disk switch
         {
             { Low: true } => new Finding(
-                Severity.Critical, check, patient.Name, $"{said}: too little, only writes that free space are accepted",
+                Severity.Critical, check, patient.Name, $"{message}: too little, only writes that free space are accepted",
                 "Give the disk more space, or delete rows in batches and run 'raftctl compact' after each; writes then resume automatically."),
             { Reserve: 0 } => new Finding(
-                Severity.Note, check, patient.Name, $"{said}: with --disk-reserve 0 the node ends when the disk is full"),
+                Severity.Note, check, patient.Name, $"{message}: with --disk-reserve 0 the node ends when the disk is full"),
             _ when disk.Free < 2 * needed => new Finding(
-                Severity.Warning, check, patient.Name, $"{said}: writes are rejected below {Bytes.Show(needed)}",
+                Severity.Warning, check, patient.Name, $"{message}: writes are rejected below {Bytes.Format(needed)}",
                 "Give the disk more space, keep less history (--keep-history), or run 'raftctl compact'."),
-            _ => new Finding(Severity.Good, check, patient.Name, said),
+            _ => new Finding(Severity.Good, check, patient.Name, message),
         };
         if (disk.Aside > 0)
         {
             yield return new Finding(
-                Severity.Note, check, patient.Name, $"{Bytes.Show(disk.Aside)} are in damaged logs that were set aside",
+                Severity.Note, check, patient.Name, $"{Bytes.Format(disk.Aside)} are in damaged logs that were set aside",
                 $"Once you no longer need to inspect them, remove the folders damaged.N in {disk.Folder}.");
         }
     }
@@ -60,7 +60,7 @@ internal static class NodeChecks
         {
             yield return new Finding(
                 Severity.Critical, "disk", patient.Name,
-                $"it can't catch up: its disk has no space for a snapshot of {Bytes.Show(snapshot.TotalBytes)}",
+                $"it can't catch up: its disk has no space for a snapshot of {Bytes.Format(snapshot.TotalBytes)}",
                 "Give the disk more space. Or, while the other nodes are healthy, start the node with an empty folder.");
         }
     }
@@ -72,14 +72,14 @@ internal static class NodeChecks
             yield break;
         }
 
-        var said = $"half of its log's syncs take up to {Ms(sync.P50Ms)}, 99 of 100 up to {Ms(sync.P99Ms)}, the longest {Ms(sync.MaxMs)}";
+        var message = $"half of its log's syncs take up to {Ms(sync.P50Ms)}, 99 of 100 up to {Ms(sync.P99Ms)}, the longest {Ms(sync.MaxMs)}";
         yield return sync.P99Ms switch
         {
             >= VerySlowSyncMs => new Finding(
-                Severity.Critical, "sync", patient.Name, said, "Every write waits for this: the disk is overloaded or failing; see its own reports."),
+                Severity.Critical, "sync", patient.Name, message, "Every write waits for this: the disk is overloaded or failing; see its own reports."),
             >= SlowSyncMs => new Finding(
-                Severity.Warning, "sync", patient.Name, said, "Every write waits for this: give the log a faster disk, or one of its own."),
-            _ => new Finding(Severity.Good, "sync", patient.Name, said),
+                Severity.Warning, "sync", patient.Name, message, "Every write waits for this: give the log a faster disk, or one of its own."),
+            _ => new Finding(Severity.Good, "sync", patient.Name, message),
         };
     }
 
@@ -136,13 +136,13 @@ internal static class NodeChecks
             }
 
             var report = patient.Report!;
-            var said = $"{peer.Id} responds to it in {Ms(trip.P50Ms)}, 99 of 100 times in {Ms(trip.P99Ms)}; "
+            var message = $"{peer.Id} responds to it in {Ms(trip.P50Ms)}, 99 of 100 times in {Ms(trip.P99Ms)}; "
                 + $"a leader is considered failed after {Ms(report.ElectionTimeoutMs)} (--election-timeout)";
             yield return trip.P99Ms > report.ElectionTimeoutMs / 3
                 ? new Finding(
-                    Severity.Warning, "elections", patient.Name, said,
+                    Severity.Warning, "elections", patient.Name, message,
                     $"Live leaders will be considered failed: make --election-timeout at least {Ms(10 * trip.P99Ms)}, or the network faster.")
-                : new Finding(Severity.Good, "elections", patient.Name, said);
+                : new Finding(Severity.Good, "elections", patient.Name, message);
         }
     }
 
@@ -155,13 +155,13 @@ internal static class NodeChecks
         }
 
         var reach = history.OldestAt is { } oldest ? report.Now - oldest : TimeSpan.Zero;
-        var said = $"reaches {Durations.Short(reach > TimeSpan.Zero ? reach : TimeSpan.Zero)} back, to revision {history.OldestRevision} of {history.Revision}; kept for "
+        var message = $"reaches {Durations.Short(reach > TimeSpan.Zero ? reach : TimeSpan.Zero)} back, to revision {history.OldestRevision} of {history.Revision}; kept for "
             + $"{(report.KeepHistoryMs is { } age ? Durations.Short(TimeSpan.FromMilliseconds(age)) : "ever")}"
-            + $"{(report.KeepRevisions is { } most ? string.Create(CultureInfo.InvariantCulture, $", at most {most} revisions") : "")}";
+            + $"{(report.KeepRevisions is { } max ? string.Create(CultureInfo.InvariantCulture, $", at most {max} revisions") : "")}";
         if (report is { KeepHistoryMs: null, KeepRevisions: null })
         {
             yield return new Finding(
-                Severity.Note, check, patient.Name, $"{said}: it grows for ever", "Set --keep-history or --keep-revisions, or run 'raftctl compact' now and then.");
+                Severity.Note, check, patient.Name, $"{message}: it grows for ever", "Set --keep-history or --keep-revisions, or run 'raftctl compact' now and then.");
             yield break;
         }
 
@@ -170,8 +170,8 @@ internal static class NodeChecks
         var beyond = report.KeepRevisions is { } kept && history.Revision - history.OldestRevision > kept + 100_000
             && patient.View.Status?.Role == "leader";
         yield return beyond
-            ? new Finding(Severity.Warning, check, patient.Name, $"{said}: more than that", "See whether the cluster has a leader that can write: it bounds history.")
-            : new Finding(Severity.Good, check, patient.Name, said);
+            ? new Finding(Severity.Warning, check, patient.Name, $"{message}: more than that", "See whether the cluster has a leader that can write: it bounds history.")
+            : new Finding(Severity.Good, check, patient.Name, message);
     }
 
     private static IEnumerable<Finding> Certificate(Patient patient)
@@ -196,12 +196,12 @@ internal static class NodeChecks
         }
 
         var left = certificate.NotAfter - report.Now;
-        var said = $"{certificate.Subject} holds until {certificate.NotAfter:u}";
+        var message = $"{certificate.Subject} holds until {certificate.NotAfter:u}";
         yield return left <= TimeSpan.Zero || certificate.NotBefore > report.Now
-            ? new Finding(Severity.Critical, check, patient.Name, $"{said}, from {certificate.NotBefore:u} on: not now", "Replace it.")
+            ? new Finding(Severity.Critical, check, patient.Name, $"{message}, from {certificate.NotBefore:u} on: not now", "Replace it.")
             : left < _expiresSoon
-                ? new Finding(Severity.Warning, check, patient.Name, $"{said}: {left.TotalDays:0} days", "Replace it before.")
-                : new Finding(Severity.Good, check, patient.Name, said);
+                ? new Finding(Severity.Warning, check, patient.Name, $"{message}: {left.TotalDays:0} days", "Replace it before.")
+                : new Finding(Severity.Good, check, patient.Name, message);
     }
 
     private static IEnumerable<Finding> Backups(Patient patient)

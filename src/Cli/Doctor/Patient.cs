@@ -5,14 +5,14 @@ namespace RaftCluster.Cli;
 /// <summary>What the doctor collected from one node.</summary>
 /// <param name="View">Its view of the cluster.</param>
 /// <param name="Report">The node's report; null if it sent none, or its version has none.</param>
-/// <param name="ClockMs">By how many milliseconds its clock is ahead of this machine's.</param>
-/// <param name="DoubtMs">The uncertainty of the clock offset: half of the request's round trip.</param>
-internal sealed record Patient(NodeView View, NodeReport? Report, double ClockMs, double DoubtMs)
+/// <param name="ClockOffsetMs">By how many milliseconds its clock is ahead of this machine's.</param>
+/// <param name="UncertaintyMs">The uncertainty of the clock offset: half of the request's round trip.</param>
+internal sealed record Patient(NodeView View, NodeReport? Report, double ClockOffsetMs, double UncertaintyMs)
 {
     internal string Name => View.Id ?? View.Url.Authority;
 
     /// <summary>Queries a node.</summary>
-    internal static async Task<Patient> AskAsync(
+    internal static async Task<Patient> QueryAsync(
         RaftClusterClient client, NodeView view, TimeSpan timeLimit, TimeProvider time, CancellationToken cancellation)
     {
         if (view.Status is null)
@@ -30,10 +30,10 @@ internal sealed record Patient(NodeView View, NodeReport? Report, double ClockMs
                 var begun = time.GetTimestamp();
                 var report = await client.GetNodeReportAsync(view.Url, timeLimit, cancellation);
                 var half = time.GetElapsedTime(begun) / 2;
-                var doubt = half.TotalMilliseconds;
-                if (best is null || doubt < best.DoubtMs)
+                var uncertainty = half.TotalMilliseconds;
+                if (best is null || uncertainty < best.UncertaintyMs)
                 {
-                    best = new Patient(view, report, (report.Now - (before + half)).TotalMilliseconds, doubt);
+                    best = new Patient(view, report, (report.Now - (before + half)).TotalMilliseconds, uncertainty);
                 }
             }
             catch (RaftClusterException)

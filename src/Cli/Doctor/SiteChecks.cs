@@ -6,11 +6,11 @@ namespace RaftCluster.Cli;
 internal static class SiteChecks
 {
     private const string Check = "sites";
-    private const long MostLagMs = 60_000;
-    private const long MostClockOffsetMs = 1_000;
+    private const long MaxLagMs = 60_000;
+    private const long MaxClockOffsetMs = 1_000;
 
     /// <summary>Queries the leader. Without one, or on a version without sites, there are no findings.</summary>
-    internal static async Task<IEnumerable<Finding>> AskAsync(RaftClusterClient client, TimeSpan timeLimit, CancellationToken cancellation)
+    internal static async Task<IEnumerable<Finding>> RunAsync(RaftClusterClient client, TimeSpan timeLimit, CancellationToken cancellation)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(timeLimit);
@@ -41,7 +41,7 @@ internal static class SiteChecks
     }
 
     /// <summary>What to do when a site does not share a table with this one.</summary>
-    internal static string RemedyForRefusal(SiteInfo site) =>
+    internal static string RemedyForRejection(SiteInfo site) =>
         $"Run 'raftctl site list' at {site.Name}. If that gives no reason, this site is not among the table's sites "
         + "there: add it with 'raftctl table share' at the first of them.";
 
@@ -53,7 +53,7 @@ internal static class SiteChecks
                 ? new Finding(Severity.Note, Check, null, $"the link to {site.Name} starts")
                 : Warning($"the link to {site.Name} waits: {why}", "Both sites continue independently. See docs/runbooks/RaftClusterSiteLinkWaits.md");
         }
-        else if (site.LagMs > MostLagMs)
+        else if (site.LagMs > MaxLagMs)
         {
             yield return Warning($"writes of {site.Name} arrive {Time(site.LagMs)} late", "See with 'raftctl site list' whether the link catches up.");
         }
@@ -69,7 +69,7 @@ internal static class SiteChecks
         if (site.Refused.Count > 0)
         {
             yield return Warning(
-                $"{site.Name} does not share {string.Join(", ", site.Refused)} with this site", RemedyForRefusal(site));
+                $"{site.Name} does not share {string.Join(", ", site.Refused)} with this site", RemedyForRejection(site));
         }
 
         if (site.BacklogMs > sites.BacklogLimitMs / 2)
@@ -79,7 +79,7 @@ internal static class SiteChecks
                 $"Run 'raftctl site list' at {site.Name}. Past the limit it has to compare all shared tables.");
         }
 
-        if (site.ClockOffsetMs is { } offset && Math.Abs(offset) > MostClockOffsetMs)
+        if (site.ClockOffsetMs is { } offset && Math.Abs(offset) > MaxClockOffsetMs)
         {
             yield return Warning($"the clock of {site.Name} is {Time(Math.Abs(offset))} {(offset > 0 ? "ahead" : "behind")}", "Set the clocks: they decide conflicts.");
         }

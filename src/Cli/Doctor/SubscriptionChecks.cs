@@ -6,12 +6,12 @@ namespace RaftCluster.Cli;
 internal static class SubscriptionChecks
 {
     private const string Check = "subscriptions";
-    private const double MostLagSeconds = 600;
-    private const double MostFailingSeconds = 3600;
-    private const double MostOfHold = 0.8;
+    private const double MaxLagSeconds = 600;
+    private const double MaxFailingSeconds = 3600;
+    private const double MaxHoldFraction = 0.8;
 
     /// <summary>Asks the leader. An older version, or a token that may not see them, adds no finding.</summary>
-    internal static async Task<IEnumerable<Finding>> AskAsync(
+    internal static async Task<IEnumerable<Finding>> RunAsync(
         RaftClusterClient client, TimeSpan timeLimit, CancellationToken cancellation)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
@@ -50,14 +50,14 @@ internal static class SubscriptionChecks
             yield return Found(
                 Severity.Warning, $"{name} is paused: {status.Reason}", $"raftctl subscription resume {name}");
         }
-        else if (status.FailingSeconds is { } failing && failing > MostFailingSeconds)
+        else if (status.FailingSeconds is { } failing && failing > MaxFailingSeconds)
         {
             yield return Found(
                 Severity.Warning,
                 $"{name} has had no success for {SubscriptionText.Time(failing)}: {status.LastFailure}",
                 $"Mend the receiver or the workers. 'raftctl subscription resume {name}' then retries at once.");
         }
-        else if (status.Lag.Seconds > MostLagSeconds)
+        else if (status.Lag.Seconds > MaxLagSeconds)
         {
             yield return Found(
                 Severity.Warning,
@@ -65,7 +65,7 @@ internal static class SubscriptionChecks
                 "See docs/runbooks/RaftClusterSubscriptionLagging.md");
         }
 
-        if (status.Held is { } held && held.Seconds > held.LimitSeconds * MostOfHold)
+        if (status.Held is { } held && held.Seconds > held.LimitSeconds * MaxHoldFraction)
         {
             yield return Found(
                 Severity.Critical,

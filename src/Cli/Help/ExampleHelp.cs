@@ -7,7 +7,7 @@ using System.Text.RegularExpressions;
 namespace RaftCluster.Cli;
 
 /// <summary>Extends <c>--help</c> with examples and exit codes.</summary>
-internal sealed partial class ExampleHelp(HelpAction before, TextWriter output) : SynchronousCommandLineAction
+internal sealed partial class ExampleHelp(HelpAction standardHelp, TextWriter output) : SynchronousCommandLineAction
 {
     /// <summary>Installs this help for all commands.</summary>
     internal static void Extend(RootCommand root, Terminal terminal)
@@ -44,7 +44,7 @@ internal sealed partial class ExampleHelp(HelpAction before, TextWriter output) 
             }
         }
 
-        var code = InvokeBefore(parseResult);
+        var code = InvokeStandardHelp(parseResult);
         var path = PathOf(parseResult.CommandResult);
         if (Examples.Of(path) is { } examples)
         {
@@ -68,11 +68,11 @@ internal sealed partial class ExampleHelp(HelpAction before, TextWriter output) 
     }
 
     /// <summary>Prints the standard help, with default durations as users type them: 10s instead of 00:00:10.</summary>
-    private int InvokeBefore(ParseResult parsed)
+    private int InvokeStandardHelp(ParseResult parsed)
     {
         using var text = new StringWriter();
         parsed.InvocationConfiguration.Output = text;
-        var code = before.Invoke(parsed);
+        var code = standardHelp.Invoke(parsed);
         parsed.InvocationConfiguration.Output = output;
         output.Write(RuntimeTime().Replace(
             text.ToString(), time => Durations.Typed(TimeSpan.Parse(time.Value, CultureInfo.InvariantCulture))));

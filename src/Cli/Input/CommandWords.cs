@@ -13,7 +13,7 @@ internal static class CommandWords
     /// <summary>Returns an error if an argument is not UTF-8; otherwise null.</summary>
     /// <param name="words">The arguments as the runtime decoded them.</param>
     /// <param name="given">Reads the raw command line, in which each argument ends with a zero byte.</param>
-    internal static string? FaultOf(IReadOnlyList<string> words, Func<byte[]> given)
+    internal static string? Validate(IReadOnlyList<string> words, Func<byte[]> given)
     {
         if (!words.Any(word => word.Contains(Replacement, StringComparison.Ordinal)))
         {

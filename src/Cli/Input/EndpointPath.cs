@@ -14,7 +14,7 @@ internal static class EndpointPath
     /// <summary>
     /// Returns an error that also says where rows written through this endpoint went; null if the path is valid.
     /// </summary>
-    internal static string? FaultOf(Uri endpoint)
+    internal static string? Validate(Uri endpoint)
     {
         var path = endpoint.AbsolutePath.TrimEnd('/');
         var parts = path.Split('/', StringSplitOptions.RemoveEmptyEntries);

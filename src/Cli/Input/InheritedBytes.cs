@@ -11,13 +11,13 @@ namespace RaftCluster.Cli;
 internal static class InheritedBytes
 {
     /// <summary>Wraps the start in a shell, if this process has such a variable.</summary>
-    internal static ProcessStartInfo KeptIn(ProcessStartInfo start) =>
+    internal static ProcessStartInfo PreserveIn(ProcessStartInfo start) =>
         OperatingSystem.IsLinux() && start.Environment.Values.Any(IsReplaced) && File.Exists("/bin/sh")
-            ? KeptIn(start, File.ReadAllBytes("/proc/self/environ"))
+            ? PreserveIn(start, File.ReadAllBytes("/proc/self/environ"))
             : start;
 
     /// <summary>Wraps the start, given the raw environment, in which each variable ends with a zero byte.</summary>
-    internal static ProcessStartInfo KeptIn(ProcessStartInfo start, ReadOnlySpan<byte> given)
+    internal static ProcessStartInfo PreserveIn(ProcessStartInfo start, ReadOnlySpan<byte> given)
     {
         var script = new StringBuilder();
         foreach (var range in given.Split((byte)0))

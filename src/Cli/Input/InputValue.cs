@@ -9,9 +9,9 @@ namespace RaftCluster.Cli;
 internal static class InputValue
 {
     /// <summary>The maximum size that any node accepts, whatever its --max-value is.</summary>
-    private const int Longest = 4 << 20;
+    private const int MaxLength = 4 << 20;
 
-    private static readonly JsonDocumentOptions _asPeopleWrite =
+    private static readonly JsonDocumentOptions _lenient =
         new() { AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip };
 
     /// <summary>Creates the argument that gives a value or its source.</summary>
@@ -93,21 +93,21 @@ internal static class InputValue
     private static byte[] ObjectOf(byte[] text, string what, string hint)
     {
         var bytes = TextFile.Utf8(text).ToArray();
-        if (TextFile.Fault(bytes) is { } fault)
+        if (TextFile.FindUtf8Error(bytes) is { } fault)
         {
             throw new ArgumentException($"{what} {fault}.");
         }
 
         try
         {
-            using var json = JsonDocument.Parse(bytes, _asPeopleWrite);
+            using var json = JsonDocument.Parse(bytes, _lenient);
             return json.RootElement.ValueKind is JsonValueKind.Object
                 ? Strict(bytes, json.RootElement)
                 : throw new ArgumentException($"{what} is a JSON object, not {Named(json.RootElement.ValueKind)}.");
         }
         catch (JsonException malformed)
         {
-            throw new ArgumentException($"{what}: {JsonFault.Of(malformed)}{hint}", malformed);
+            throw new ArgumentException($"{what}: {JsonErrorText.Of(malformed)}{hint}", malformed);
         }
     }
 
@@ -146,9 +146,9 @@ internal static class InputValue
         while (await source.ReadAsync(chunk, cancellation) is > 0 and var count)
         {
             all.Write(chunk, 0, count);
-            if (all.Length > Longest)
+            if (all.Length > MaxLength)
             {
-                throw new TooLargeException($"{name} has more than {Longest} bytes, the maximum that any node accepts");
+                throw new TooLargeException($"{name} has more than {MaxLength} bytes, the maximum that any node accepts");
             }
         }
 

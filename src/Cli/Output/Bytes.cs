@@ -8,7 +8,7 @@ internal static class Bytes
     private static readonly string[] _units = ["B", "KiB", "MiB", "GiB", "TiB"];
 
     /// <summary>A size, rounded: <c>512 B</c>, <c>1.5 MiB</c>.</summary>
-    internal static string Show(long bytes)
+    internal static string Format(long bytes)
     {
         var size = (double)bytes;
 var unit = 0;

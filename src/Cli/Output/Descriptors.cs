@@ -22,7 +22,7 @@ internal static partial class Descriptors
     /// files has its number, and must be neither read nor written. Such a file is close-on-exec, which an inherited one
     /// can't be.
     /// </summary>
-    internal static bool IsGiven(int descriptor) =>
+    internal static bool IsInherited(int descriptor) =>
         OperatingSystem.IsWindows() || (Control(descriptor, F_GETFD) is >= 0 and var flags && (flags & FD_CLOEXEC) == 0);
 
     /// <summary>
@@ -31,7 +31,7 @@ internal static partial class Descriptors
     /// </summary>
     internal static bool IsPipeOrFile(int descriptor) =>
         OperatingSystem.IsLinux()
-        && IsGiven(descriptor)
+        && IsInherited(descriptor)
         && new FileInfo($"/proc/self/fd/{descriptor}").LinkTarget is { } target
         && !target.StartsWith("/dev/", StringComparison.Ordinal)
         && !target.StartsWith("socket:", StringComparison.Ordinal);
@@ -62,7 +62,7 @@ internal static partial class Descriptors
                 case EINTR:
                     break;
                 case EAGAIN or EAGAINOfMac:
-                    var waiting = new Waiting { Descriptor = descriptor, Events = POLLOUT };
+                    var waiting = new PollRequest { Descriptor = descriptor, Events = POLLOUT };
                     _ = Poll(ref waiting, 1, -1);
                     break;
                 default:
@@ -80,10 +80,10 @@ internal static partial class Descriptors
     private static unsafe partial nint Write(int descriptor, byte* bytes, nint count);
 
     [LibraryImport("libc", EntryPoint = "poll")]
-    private static partial int Poll(ref Waiting waiting, nuint count, int milliseconds);
+    private static partial int Poll(ref PollRequest waiting, nuint count, int milliseconds);
 
     [StructLayout(LayoutKind.Sequential)]
-    private struct Waiting
+    private struct PollRequest
     {
         public int Descriptor;
         public short Events;

@@ -49,9 +49,9 @@ internal sealed class ListOutput(CommandContext context, string things, params s
     }
 
     /// <summary>Narrows the widest column until all fit, without cutting a heading.</summary>
-    private static void Narrow(int[] widths, string[] names, int room)
+    private static void Narrow(int[] widths, string[] names, int availableWidth)
     {
-        for (var over = widths.Sum() - room; over > 0; over--)
+        for (var over = widths.Sum() - availableWidth; over > 0; over--)
         {
             var widest = Enumerable.Range(0, widths.Length).MaxBy(at => widths[at] > names[at].Length ? widths[at] : 0);
             widths[widest] = Math.Max(1, widths[widest] - 1);

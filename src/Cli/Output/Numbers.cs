@@ -18,5 +18,5 @@ internal static class Numbers
     }
 
     /// <summary>Formats a number for a table, or a dash if it is unknown.</summary>
-    internal static string Show(long? number) => number?.ToString(CultureInfo.InvariantCulture) ?? "-";
+    internal static string Format(long? number) => number?.ToString(CultureInfo.InvariantCulture) ?? "-";
 }

@@ -8,35 +8,35 @@ internal sealed class ProgressLine(Terminal terminal)
     private static readonly TimeSpan _every = TimeSpan.FromMilliseconds(250);
 
     private readonly Lock _writing = new();
-    private readonly long _begun = terminal.Time.GetTimestamp();
-    private long _shown;
+    private readonly long _startedAt = terminal.Time.GetTimestamp();
+    private long _shownAt;
 
     /// <summary>Updates the line, at most four times a second.</summary>
     /// <param name="text">Builds the text from the elapsed seconds, which are always above 0.</param>
     internal void Show(Func<double, FormattableString> text)
     {
-        if (!terminal.IsInteractive || (Volatile.Read(ref _shown) is var shown and not 0 && terminal.Time.GetElapsedTime(shown) < _every))
+        if (!terminal.IsInteractive || (Volatile.Read(ref _shownAt) is var shown and not 0 && terminal.Time.GetElapsedTime(shown) < _every))
         {
             return;
         }
 
         lock (_writing)
         {
-            Volatile.Write(ref _shown, terminal.Time.GetTimestamp());
-            var seconds = Math.Max(0.001, terminal.Time.GetElapsedTime(_begun).TotalSeconds);
+            Volatile.Write(ref _shownAt, terminal.Time.GetTimestamp());
+            var seconds = Math.Max(0.001, terminal.Time.GetElapsedTime(_startedAt).TotalSeconds);
             terminal.Error.Write($"\r{text(seconds).ToString(CultureInfo.InvariantCulture)}   ");
         }
     }
 
     /// <summary>Waits for work that reports nothing itself, and shows what it does and for how long.</summary>
     /// <param name="work">The work.</param>
-    /// <param name="doing">Returns the progress text.</param>
-    internal async Task<T> WhileAsync<T>(Task<T> work, Func<string> doing)
+    /// <param name="describe">Returns the progress text.</param>
+    internal async Task<T> WhileAsync<T>(Task<T> work, Func<string> describe)
     {
         var width = 0;
         while (terminal.IsInteractive && await Task.WhenAny(work, Task.Delay(_every)) != work)
         {
-            var line = $"{doing()}, {(long)terminal.Time.GetElapsedTime(_begun).TotalSeconds} s";
+            var line = $"{describe()}, {(long)terminal.Time.GetElapsedTime(_startedAt).TotalSeconds} s";
             width = Math.Max(width, line.Length);
             await terminal.Error.WriteAsync($"\r{line.PadRight(width)}");
         }
@@ -52,7 +52,7 @@ internal sealed class ProgressLine(Terminal terminal)
     /// <summary>Shows the final state, if any progress was shown, and ends the line.</summary>
     internal void End(Func<double, FormattableString> text)
     {
-        if (Interlocked.Exchange(ref _shown, 0) != 0)
+        if (Interlocked.Exchange(ref _shownAt, 0) != 0)
         {
             Show(text);
             terminal.Error.WriteLine();
@@ -62,7 +62,7 @@ internal sealed class ProgressLine(Terminal terminal)
     /// <summary>Ends the line.</summary>
     internal void End()
     {
-        if (_shown != 0)
+        if (_shownAt != 0)
         {
             terminal.Error.WriteLine();
         }

@@ -55,7 +55,7 @@ internal static class RowText
     ]).OfType<string>());
 
     /// <summary>Prints a row's expiry on a terminal. A pipe gets only the value.</summary>
-    internal static Task SayExpiryAsync(Terminal terminal, Row row) =>
+    internal static Task PrintExpiryAsync(Terminal terminal, Row row) =>
         terminal.IsInteractive && Expiry(row) is { Length: > 0 } expiry
         ? terminal.Error.WriteLineAsync($"expires {expiry}")
         : Task.CompletedTask;
@@ -71,7 +71,7 @@ internal static class RowText
     /// Formats a value as one line of limited length. Control characters are escaped, and binary data is shown as its
     /// size.
     /// </summary>
-    internal static string Preview(ReadOnlyMemory<byte> value, int most, bool isJson)
+    internal static string Preview(ReadOnlyMemory<byte> value, int max, bool isJson)
     {
         if (!Utf8.IsValid(value.Span))
         {
@@ -80,18 +80,18 @@ internal static class RowText
 
         // JSON is already escaped, and escaping it again would change its meaning.
         var text = Encoding.UTF8.GetString(value.Span);
-        return Shortened(isJson ? text : Escaped(text), most);
+        return Shortened(isJson ? text : Escaped(text), max);
     }
 
     /// <summary>Truncates a line without splitting a surrogate pair.</summary>
-    internal static string Shortened(string line, int most)
+    internal static string Shortened(string line, int max)
     {
-        if (line.Length <= most)
+        if (line.Length <= max)
         {
             return line;
         }
 
-        return string.Concat(line.AsSpan(0, char.IsLowSurrogate(line[most - 1]) ? most - 2 : most - 1), "…");
+        return string.Concat(line.AsSpan(0, char.IsLowSurrogate(line[max - 1]) ? max - 2 : max - 1), "…");
     }
 
     /// <summary>

@@ -21,7 +21,7 @@ _windows = windows;
     internal bool IsUnread { get; private set; }
 
     /// <summary>How undeliverable output is handled.</summary>
-    private Loss Loss { get; init; }
+    private OutputLossPolicy OutputLossPolicy { get; init; }
 
     /// <inheritdoc/>
     public override bool CanRead => false;
@@ -45,10 +45,10 @@ _windows = windows;
     /// <summary>Opens the stream.</summary>
     /// <param name="descriptor">The file descriptor of standard output or standard error.</param>
     /// <param name="loss">How undeliverable output is handled.</param>
-    internal static StandardOutput Open(int descriptor, Loss loss)
+    internal static StandardOutput Open(int descriptor, OutputLossPolicy loss)
     {
         var windows = !OperatingSystem.IsWindows() ? null : descriptor == Descriptors.Output ? Console.OpenStandardOutput() : Console.OpenStandardError();
-        return new StandardOutput(descriptor, windows) { Loss = loss, IsUnread = !Descriptors.IsGiven(descriptor) };
+        return new StandardOutput(descriptor, windows) { OutputLossPolicy = loss, IsUnread = !Descriptors.IsInherited(descriptor) };
     }
 
     /// <summary>Returns a text writer that flushes after each write.</summary>
@@ -73,13 +73,13 @@ _windows = windows;
         }
         catch (IOException failed)
         {
-            if (Loss != Loss.Ignored)
+            if (OutputLossPolicy != OutputLossPolicy.Ignored)
             {
                 throw new OutputException($"standard output can't be written: {failed.Message}", failed);
             }
         }
 
-        if (IsUnread && Loss == Loss.Fatal)
+        if (IsUnread && OutputLossPolicy == OutputLossPolicy.Fatal)
         {
             throw wasUnread ? new OutputException("standard output is closed", inner: null) : new ReaderLeftException("standard output was closed before its end");
         }
@@ -118,7 +118,7 @@ _windows = windows;
 }
 
 /// <summary>How to handle output that can't be delivered because the reader has gone or the disk is full.</summary>
-internal enum Loss
+internal enum OutputLossPolicy
 {
     /// <summary>Ignore both, because there is nowhere left to report them.</summary>
     Ignored,

@@ -7,8 +7,8 @@ namespace RaftCluster.Cli.Up;
 /// <summary>Starts, supervises and stops the node processes of <c>raftctl up</c>.</summary>
 internal sealed class Cluster : IAsyncDisposable
 {
-    private static readonly TimeSpan _lookEvery = TimeSpan.FromMilliseconds(500);
-    private static readonly TimeSpan _answerWithin = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan _responseWithin = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan _stopWithin = TimeSpan.FromSeconds(20);
 
     /// <summary>How long the others may lag behind a leader that serves before the cluster counts as ready without them.</summary>
@@ -19,7 +19,7 @@ internal sealed class Cluster : IAsyncDisposable
     private readonly TimeProvider _time;
     private readonly CancellationToken _hurry;
     private readonly RaftClusterClient _client;
-    private readonly List<NodeKeeper> _keepers = [];
+    private readonly List<NodeSupervisor> _supervisors = [];
 
     internal Cluster(ClusterLayout layout, ChannelWriter<UpEvent> events, TimeProvider time, CancellationToken hurry)
     {
@@ -35,27 +35,27 @@ _hurry = hurry;
     }
 
     /// <summary>Starts every node.</summary>
-    /// <exception cref="UpRefusedException">One can't be started.</exception>
+    /// <exception cref="UpRejectedException">One can't be started.</exception>
     internal void Start(NodeProgram program, string logLevel, bool restarts)
     {
         foreach (var place in _layout.Nodes)
         {
-            _keepers.Add(new NodeKeeper(
+            _supervisors.Add(new NodeSupervisor(
                 place, () => NodeProcess.Start(program, _layout, place, logLevel, _time), restarts, _events, _time));
         }
     }
 
     /// <summary>Waits until a leader is ready, and the other nodes are ready or have timed out.</summary>
-    /// <exception cref="UpRefusedException">A node ended, or there was no leader before the deadline.</exception>
+    /// <exception cref="UpRejectedException">A node ended, or there was no leader before the deadline.</exception>
     internal async Task<string> BecomeReadyAsync(TimeSpan timeLimit, CancellationToken stop)
     {
         var started = _time.GetTimestamp();
         long? leaderSince = null;
         while (true)
         {
-            var nodes = await LookAsync(stop);
+            var nodes = await PollAsync(stop);
             await _events.WriteAsync(new UpEvent.Seen(nodes), stop);
-            await MustAllRunAsync();
+            await ThrowIfAnyExitedAsync();
             var leader = Leader(nodes);
             if (leader is { Ready: true })
             {
@@ -69,20 +69,20 @@ _hurry = hurry;
 
             if (_time.GetElapsedTime(started) > timeLimit)
             {
-                throw new UpRefusedException(
+                throw new UpRejectedException(
                     $"no leader within {Durations.Short(timeLimit)}; the nodes' logs say why: {_layout.Nodes[0].Log} and its siblings.");
             }
 
             // Wake at once if a node exits, and otherwise poll again soon.
-            _ = await Task.WhenAny([Task.Delay(_lookEvery / 2, _time, stop), .. _keepers.Select(keeper => keeper.Process.Exited)]);
+            _ = await Task.WhenAny([Task.Delay(_pollInterval / 2, _time, stop), .. _supervisors.Select(supervisor => supervisor.Process.Exited)]);
             stop.ThrowIfCancellationRequested();
         }
     }
 
     /// <summary>Keeps the nodes running and publishes events, until cancelled.</summary>
-    internal async Task KeepAsync(string leader, CancellationToken stop)
+    internal async Task SuperviseAsync(string leader, CancellationToken stop)
     {
-        var keeping = Task.WhenAll(_keepers.Select(keeper => keeper.KeepAsync(stop)));
+        var keeping = Task.WhenAll(_supervisors.Select(supervisor => supervisor.SuperviseAsync(stop)));
         await WatchAsync(leader, stop);
         await keeping;
     }
@@ -90,19 +90,19 @@ _hurry = hurry;
     /// <summary>Stops every node, and leaves none behind.</summary>
     public async ValueTask DisposeAsync()
     {
-        var stops = _keepers.Select(keeper => keeper.StopAsync(_stopWithin, _hurry)).ToArray();
+        var stops = _supervisors.Select(supervisor => supervisor.StopAsync(_stopWithin, _hurry)).ToArray();
         var stopped = 0;
         await foreach (var stop in Task.WhenEach(stops))
         {
             await stop;
-            if (++stopped == (_keepers.Count / 2) + 1)
+            if (++stopped == (_supervisors.Count / 2) + 1)
             {
                 // Without a majority, the remaining nodes can neither transfer leadership nor commit.
-                _keepers.ForEach(keeper => keeper.Hurry());
+                _supervisors.ForEach(supervisor => supervisor.Hurry());
             }
         }
 
-        _keepers.ForEach(keeper => keeper.Dispose());
+        _supervisors.ForEach(supervisor => supervisor.Dispose());
         _client.Dispose();
     }
 
@@ -113,7 +113,7 @@ _hurry = hurry;
         {
             while (true)
             {
-                var nodes = await LookAsync(stop);
+                var nodes = await PollAsync(stop);
                 await _events.WriteAsync(new UpEvent.Seen(nodes), stop);
                 var leads = Leader(nodes);
                 if (leads is null && known.Node is not null)
@@ -131,7 +131,7 @@ _hurry = hurry;
                     known = (leads.Place.Id, status.Term);
                 }
 
-                await Task.Delay(_lookEvery, _time, stop);
+                await Task.Delay(_pollInterval, _time, stop);
             }
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
@@ -140,15 +140,15 @@ _hurry = hurry;
         }
     }
 
-    private async Task MustAllRunAsync()
+    private async Task ThrowIfAnyExitedAsync()
     {
-        foreach (var keeper in _keepers)
+        foreach (var supervisor in _supervisors)
         {
-            var process = keeper.Process;
+            var process = supervisor.Process;
             if (process.Exited.IsCompleted)
             {
-                var reason = ProcessEnd.Describe(await process.Exited, process.LastWords);
-                throw new UpRefusedException($"{keeper.Place.Id} did not start, {reason} (log: {keeper.Place.Log})");
+                var reason = ProcessEnd.Describe(await process.Exited, process.ExitMessage);
+                throw new UpRejectedException($"{supervisor.Place.Id} did not start, {reason} (log: {supervisor.Place.Log})");
             }
         }
     }
@@ -157,23 +157,23 @@ _hurry = hurry;
     private static NodeState? Leader(ImmutableArray<NodeState> nodes) =>
         nodes.Where(node => node.Status?.Role == "leader").MaxBy(node => node.Status!.Term);
 
-    private async Task<ImmutableArray<NodeState>> LookAsync(CancellationToken stop) =>
-        [.. await Task.WhenAll(_keepers.Select(keeper => LookAsync(keeper, stop)))];
+    private async Task<ImmutableArray<NodeState>> PollAsync(CancellationToken stop) =>
+        [.. await Task.WhenAll(_supervisors.Select(supervisor => PollAsync(supervisor, stop)))];
 
-    private async Task<NodeState> LookAsync(NodeKeeper keeper, CancellationToken stop)
+    private async Task<NodeState> PollAsync(NodeSupervisor supervisor, CancellationToken stop)
     {
-        var process = keeper.Process;
-        var phase = process.Exited.IsCompleted && keeper.Phase is Phase.Running ? Phase.Restarting : keeper.Phase;
+        var process = supervisor.Process;
+        var phase = process.Exited.IsCompleted && supervisor.Phase is Phase.Running ? Phase.Restarting : supervisor.Phase;
         ClusterStatus? status = null;
         var ready = false;
         if (phase is Phase.Running)
         {
             try
             {
-                status = await _client.GetNodeStatusAsync(keeper.Place.Http, _answerWithin, stop);
-                process.HasAnswered = true;
+                status = await _client.GetNodeStatusAsync(supervisor.Place.Http, _responseWithin, stop);
+                process.HasResponded = true;
                 // A drained node is as its operator wants it.
-                ready = status.Drained || (await _client.GetHealthAsync(keeper.Place.Http, _answerWithin, stop)).Ready;
+                ready = status.Drained || (await _client.GetHealthAsync(supervisor.Place.Http, _responseWithin, stop)).Ready;
             }
             catch (RaftClusterException)
             {
@@ -182,6 +182,6 @@ _hurry = hurry;
         }
 
         return new NodeState(
-            keeper.Place, process.Pid, phase, keeper.Restarts, _time.GetElapsedTime(process.StartedAt), status, ready, process.HasAnswered);
+            supervisor.Place, process.Pid, phase, supervisor.Restarts, _time.GetElapsedTime(process.StartedAt), status, ready, process.HasResponded);
     }
 }

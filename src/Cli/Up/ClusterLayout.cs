@@ -42,29 +42,29 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
         string.Join(',', Nodes.Select(node => $"{node.Id}={node.Http.GetLeftPart(UriPartial.Authority)}/{node.Peer}"));
 
     /// <summary>Reads the folder's layout, or plans a new one that <see cref="Save"/> then writes.</summary>
-    /// <exception cref="UpRefusedException">
+    /// <exception cref="UpRejectedException">
     /// The folder has other content, or a layout that contradicts the options.
     /// </exception>
-    internal static ClusterLayout Open(LayoutWish wish)
+    internal static ClusterLayout Open(LayoutWish options)
     {
-        var folder = Path.GetFullPath(wish.Folder);
+        var folder = Path.GetFullPath(options.Folder);
         var file = Path.Combine(folder, FileName);
         if (File.Exists(file))
         {
-            return Checked(Read(folder, file), wish) with { Site = wish.Site };
+            return Checked(Read(folder, file), options) with { Site = options.Site };
         }
 
-        if (PathText.Doubt(wish.Folder) is { } doubt)
+        if (PathText.FindMistake(options.Folder) is { } doubt)
         {
-            throw new UpRefusedException($"--data '{PathText.Show(wish.Folder)}' {doubt}.");
+            throw new UpRejectedException($"--data '{PathText.Escape(options.Folder)}' {doubt}.");
         }
 
         if (Directory.Exists(folder) && Directory.EnumerateFileSystemEntries(folder).Any(entry => Path.GetFileName(entry) != FolderLock.FileName))
         {
-            throw new UpRefusedException($"{folder} is not empty and was not made by 'raftctl up'; choose another folder with --data.");
+            throw new UpRejectedException($"{folder} is not empty and was not made by 'raftctl up'; choose another folder with --data.");
         }
 
-        return New(folder, wish) with { Site = wish.Site };
+        return New(folder, options) with { Site = options.Site };
     }
 
     /// <summary>Writes the layout file.</summary>
@@ -79,11 +79,11 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
         File.Move(aside, file, overwrite: true);
     }
 
-    private static ClusterLayout New(string folder, LayoutWish wish)
+    private static ClusterLayout New(string folder, LayoutWish options)
     {
-        var count = wish.Nodes ?? DefaultNodes;
-        var http = wish.HttpPort ?? DefaultHttpPort;
-        var peer = wish.PeerPort ?? DefaultPeerPort;
+        var count = options.Nodes ?? DefaultNodes;
+        var http = options.HttpPort ?? DefaultHttpPort;
+        var peer = options.PeerPort ?? DefaultPeerPort;
         var nodes = Enumerable.Range(0, count).Select(n => Place(folder, new LayoutNode(
             string.Create(CultureInfo.InvariantCulture, $"n{n + 1}"),
             string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{http + n}"),
@@ -98,28 +98,28 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
             var read = JsonSerializer.Deserialize(File.ReadAllBytes(file), CliJson.Default.LayoutFile);
             return read is { Format: Format, Nodes.Count: > 0, Cluster: not null }
                 ? new ClusterLayout(folder, read.Cluster, [.. read.Nodes.Select(node => Place(folder, node))])
-                : throw new UpRefusedException($"{file} is of another version of raftctl.");
+                : throw new UpRejectedException($"{file} is of another version of raftctl.");
         }
         catch (Exception broken) when (broken is JsonException or UriFormatException or FormatException)
         {
-            throw new UpRefusedException($"{file} is damaged: {broken.Message}");
+            throw new UpRejectedException($"{file} is damaged: {broken.Message}");
         }
     }
 
-    private static ClusterLayout Checked(ClusterLayout layout, LayoutWish wish)
+    private static ClusterLayout Checked(ClusterLayout layout, LayoutWish options)
     {
-        if (wish.Nodes is { } count && count != layout.Nodes.Length)
+        if (options.Nodes is { } count && count != layout.Nodes.Length)
         {
-            throw new UpRefusedException(
+            throw new UpRejectedException(
                 $"{layout.Folder} holds a cluster of {layout.Nodes.Length} nodes, not {count}; "
                 + "leave --nodes out to reuse it, or choose another folder with --data.");
         }
 
         var http = layout.Nodes[0].Http.Port;
 var peer = layout.Nodes[0].PeerPort;
-        return (wish.HttpPort ?? http) == http && (wish.PeerPort ?? peer) == peer
+        return (options.HttpPort ?? http) == http && (options.PeerPort ?? peer) == peer
             ? layout
-            : throw new UpRefusedException(
+            : throw new UpRejectedException(
                 $"{layout.Folder} holds a cluster with HTTP from port {http} and peers from port {peer}; "
                 + "leave --http-port and --peer-port out to reuse it, or choose another folder with --data.");
     }

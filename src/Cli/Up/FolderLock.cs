@@ -13,16 +13,16 @@ internal sealed class FolderLock : IDisposable
 
     private FolderLock(FileStream file) => _file = file;
 
-    /// <exception cref="UpRefusedException">Another process holds it, or the folder can't be written.</exception>
-    internal static FolderLock Take(string folder)
+    /// <exception cref="UpRejectedException">Another process holds it, or the folder can't be written.</exception>
+    internal static FolderLock Acquire(string folder)
     {
         try
         {
-            OwnFolder.Make(folder);
+            PrivateFolder.Create(folder);
         }
         catch (Exception unwritable) when (unwritable is IOException or UnauthorizedAccessException)
         {
-            throw new UpRefusedException($"{folder} can't be used: {unwritable.Message}");
+            throw new UpRejectedException($"{folder} can't be used: {unwritable.Message}");
         }
 
         var path = Path.Combine(folder, FileName);
@@ -32,11 +32,11 @@ internal sealed class FolderLock : IDisposable
         }
         catch (IOException) when (File.Exists(path))
         {
-            throw new UpRefusedException($"{folder} is in use by another 'raftctl up'.");
+            throw new UpRejectedException($"{folder} is in use by another 'raftctl up'.");
         }
         catch (Exception unwritable) when (unwritable is IOException or UnauthorizedAccessException)
         {
-            throw new UpRefusedException($"{folder} can't be used: {unwritable.Message}");
+            throw new UpRejectedException($"{folder} can't be used: {unwritable.Message}");
         }
     }
 

@@ -8,7 +8,7 @@ namespace RaftCluster.Cli.Up;
 /// </summary>
 internal sealed class JsonReporter(Terminal terminal) : UpReporter
 {
-    internal override async Task TellAsync(ChannelReader<UpEvent> events)
+    internal override async Task ReportAsync(ChannelReader<UpEvent> events)
     {
         await foreach (var happened in events.ReadAllAsync())
         {

@@ -13,7 +13,7 @@ internal sealed class LiveReporter(Terminal terminal, ClusterLayout layout) : Up
     private readonly Queue<string> _latest = new();
     private bool _ready;
 
-    internal override Task TellAsync(ChannelReader<UpEvent> events)
+    internal override Task ReportAsync(ChannelReader<UpEvent> events)
     {
         terminal.Canvas.MarkupLineInterpolated($"[bold]RaftCluster[/] {layout.Cluster}, data in {layout.Folder}");
         var live = terminal.Canvas.Live(Picture([])).Overflow(VerticalOverflow.Crop).Cropping(VerticalOverflowCropping.Bottom);

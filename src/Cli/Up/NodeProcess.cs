@@ -12,7 +12,7 @@ internal sealed class NodeProcess : IDisposable
 
     private readonly Process _process;
     private readonly FileStream _log;
-    private volatile string? _lastWords;
+    private volatile string? _exitMessage;
 
     private NodeProcess(Process process, FileStream log, TimeProvider time)
     {
@@ -32,25 +32,25 @@ _log = log;
     internal Task<int> Exited { get; }
 
     /// <summary>Whether the node has responded to any request.</summary>
-    internal bool HasAnswered { get; set; }
+    internal bool HasResponded { get; set; }
 
     /// <summary>The reason for its exit, if the node printed one.</summary>
-    internal string? LastWords => _lastWords;
+    internal string? ExitMessage => _exitMessage;
 
-    /// <exception cref="UpRefusedException">The process can't be started.</exception>
+    /// <exception cref="UpRejectedException">The process can't be started.</exception>
     internal static NodeProcess Start(NodeProgram program, ClusterLayout layout, NodePlace node, string logLevel, TimeProvider time)
     {
         FileStream? log = null;
         try
         {
-            OwnFolder.Make(node.Data);
+            PrivateFolder.Create(node.Data);
             log = NodeLog.Open(node.Log);
             return new NodeProcess(Process.Start(program.Start(layout, node, logLevel))!, log, time);
         }
         catch (Exception failed) when (failed is Win32Exception or IOException or UnauthorizedAccessException)
         {
             log?.Dispose();
-            throw new UpRefusedException($"{node.Id} can't be started: {failed.Message}");
+            throw new UpRejectedException($"{node.Id} can't be started: {failed.Message}");
         }
     }
 
@@ -58,7 +58,7 @@ _log = log;
     /// Requests a clean stop by closing standard input. A signal would not do: Ctrl-C has already sent one, and a
     /// second forces an immediate stop.
     /// </summary>
-    internal void AskToStop() => _process.StandardInput.Close();
+    internal void RequestStop() => _process.StandardInput.Close();
 
     /// <summary>Sends SIGTERM as a second stop request, which makes the node stop without waiting.</summary>
     internal void Hurry()
@@ -98,7 +98,7 @@ _log = log;
         {
             if (isError && line.StartsWith(LastLine, StringComparison.Ordinal))
             {
-                _lastWords = line[LastLine.Length..];
+                _exitMessage = line[LastLine.Length..];
             }
 
             var bytes = System.Text.Encoding.UTF8.GetBytes(line + "\n");

@@ -10,7 +10,7 @@ internal sealed record NodeProgram(string FileName, string? Assembly)
 {
     private const string Name = "raftcluster-node";
 
-    /// <exception cref="UpRefusedException">The node was not built beside raftctl.</exception>
+    /// <exception cref="UpRejectedException">The node was not built beside raftctl.</exception>
     internal static NodeProgram Find()
     {
         // The build puts it into a folder of its own; a test has it beside itself.
@@ -31,7 +31,7 @@ internal sealed record NodeProgram(string FileName, string? Assembly)
             }
         }
 
-        throw new UpRefusedException($"{Name} is not in {folders[0]}; build it with 'dotnet build -c Release'.");
+        throw new UpRejectedException($"{Name} is not in {folders[0]}; build it with 'dotnet build -c Release'.");
     }
 
     internal ProcessStartInfo Start(ClusterLayout layout, NodePlace node, string logLevel)

@@ -27,11 +27,11 @@ internal static class NodeTable
         return
         [
             Markup.Escape(place.Id),
-            node is { Phase: Phase.Running } ? Numbers.Show(node.Pid) : "-",
+            node is { Phase: Phase.Running } ? Numbers.Format(node.Pid) : "-",
             Role(node, term),
-            Numbers.Show(status?.Term),
-            Numbers.Show(status?.Revision),
-            Numbers.Show(status is null ? null : Math.Max(0, commit - status.AppliedIndex)),
+            Numbers.Format(status?.Term),
+            Numbers.Format(status?.Revision),
+            Numbers.Format(status is null ? null : Math.Max(0, commit - status.AppliedIndex)),
             Markup.Escape(place.Http.GetLeftPart(UriPartial.Authority)),
             Uptime(node),
         ];
@@ -42,7 +42,7 @@ internal static class NodeTable
         null => "[yellow]starting[/]",
         { Phase: Phase.Restarting } => "[red]restarting[/]",
         { Phase: Phase.Down } => "[red]down[/]",
-        { Status: null, HasAnswered: false } => "[yellow]starting[/]",
+        { Status: null, HasResponded: false } => "[yellow]starting[/]",
         { Status: null } => "[red]silent[/]",
         { Status: { Role: "leader" } status } when status.Term == term => "[green]leader[/]",
         { Status: var status, Ready: true } => Markup.Escape(status.Role),

@@ -6,7 +6,7 @@ namespace RaftCluster.Cli.Up;
 /// <summary>One line an event, for pipes and files.</summary>
 internal sealed class PlainReporter(Terminal terminal, ClusterLayout layout) : UpReporter
 {
-    internal override async Task TellAsync(ChannelReader<UpEvent> events)
+    internal override async Task ReportAsync(ChannelReader<UpEvent> events)
     {
         await terminal.Out.WriteLineAsync($"starting {layout.Nodes.Length} nodes, data in {layout.Folder}");
         await foreach (var happened in events.ReadAllAsync())

@@ -6,7 +6,7 @@ namespace RaftCluster.Cli.Up;
 /// <summary>Whether the ports that a cluster needs are free.</summary>
 internal static class Ports
 {
-    /// <exception cref="UpRefusedException">One is taken.</exception>
+    /// <exception cref="UpRejectedException">One is taken.</exception>
     internal static void MustBeFree(ClusterLayout layout)
     {
         foreach (var node in layout.Nodes)
@@ -26,7 +26,7 @@ internal static class Ports
         }
         catch (SocketException taken)
         {
-            throw new UpRefusedException(
+            throw new UpRejectedException(
                 $"port {port}, which {node.Id} needs, can't be listened on: {taken.Message}. "
                 + $"Stop what uses it, or start another cluster with {option} and --data.");
         }

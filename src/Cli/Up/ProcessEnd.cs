@@ -11,10 +11,10 @@ internal static class ProcessEnd
     private const int Removed = 9;
 
     /// <summary>Whether a restart would fail in the same way.</summary>
-    internal static bool IsHopeless(int exitCode) => exitCode is Usage or DataFolder or Corrupt or Removed;
+    internal static bool IsPermanent(int exitCode) => exitCode is Usage or DataFolder or Corrupt or Removed;
 
     /// <summary>Describes an exit, with the node's own message if it printed one.</summary>
-    internal static string Describe(int exitCode, string? lastWords) => (exitCode, lastWords) switch
+    internal static string Describe(int exitCode, string? exitMessage) => (exitCode, exitMessage) switch
     {
         // A process that a signal ended had no chance to say why.
         (137, _) => "killed (SIGKILL)",

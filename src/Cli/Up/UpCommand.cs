@@ -7,7 +7,7 @@ namespace RaftCluster.Cli;
 /// <summary><c>raftctl up</c>: a cluster on this machine, kept running until Ctrl-C.</summary>
 internal static class UpCommand
 {
-    private const int MostNodes = 9;
+    private const int MaxNodes = 9;
 
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
@@ -34,16 +34,16 @@ internal static class UpCommand
         };
         command.Validators.Add(result =>
         {
-            if (result.Given(nodes) is < 1 or > MostNodes)
+            if (result.Given(nodes) is < 1 or > MaxNodes)
             {
-                result.AddError($"--nodes is 1 to {MostNodes}.");
+                result.AddError($"--nodes is 1 to {MaxNodes}.");
             }
 
             foreach (var port in (Option<int?>[])[http, peer])
             {
-                if (result.Given(port) is < 1 or > ushort.MaxValue - MostNodes)
+                if (result.Given(port) is < 1 or > ushort.MaxValue - MaxNodes)
                 {
-                    result.AddError($"{port.Name} is 1 to {ushort.MaxValue - MostNodes}.");
+                    result.AddError($"{port.Name} is 1 to {ushort.MaxValue - MaxNodes}.");
                 }
             }
         });
@@ -62,14 +62,14 @@ internal static class UpCommand
     {
         try
         {
-            using var held = FolderLock.Take(Path.GetFullPath(wish.Folder));
+            using var held = FolderLock.Acquire(Path.GetFullPath(wish.Folder));
             var layout = ClusterLayout.Open(wish);
             Ports.MustBeFree(layout);
             var program = NodeProgram.Find();
             // Only now: a start that is rejected leaves no layout behind that would bind the next one.
             layout.Save();
             var events = Channel.CreateUnbounded<UpEvent>(new UnboundedChannelOptions { SingleReader = true });
-            var telling = Reporter(context, layout).TellAsync(events.Reader);
+            var telling = Reporter(context, layout).ReportAsync(events.Reader);
             try
             {
                 await KeepUpAsync(context, layout, program, logLevel, restarts, events.Writer);
@@ -82,9 +82,9 @@ internal static class UpCommand
 
             return ExitCodes.Ok;
         }
-        catch (UpRefusedException refused)
+        catch (UpRejectedException rejected)
         {
-            return context.Fail(ExitCodes.Local, "up-failed", refused.Message);
+            return context.Fail(ExitCodes.Local, "up-failed", rejected.Message);
         }
     }
 
@@ -97,7 +97,7 @@ internal static class UpCommand
         {
             cluster.Start(program, logLevel, restarts);
             var leader = await cluster.BecomeReadyAsync(ReadyWithin(context), stop);
-            await cluster.KeepAsync(leader, stop);
+            await cluster.SuperviseAsync(leader, stop);
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
         {

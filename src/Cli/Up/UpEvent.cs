@@ -20,9 +20,9 @@ internal abstract record UpEvent
     internal sealed record LeaderLost : UpEvent;
 
     /// <summary>A node's process exited unexpectedly.</summary>
-    internal sealed record Exited(string Node, int Pid, int ExitCode, string? LastWords) : UpEvent
+    internal sealed record Exited(string Node, int Pid, int ExitCode, string? ExitMessage) : UpEvent
     {
-        internal string Reason => ProcessEnd.Describe(ExitCode, LastWords);
+        internal string Reason => ProcessEnd.Describe(ExitCode, ExitMessage);
     }
 
     /// <summary>A node's process was started again.</summary>
@@ -65,6 +65,6 @@ internal enum Phase
 /// <param name="Uptime">How long the process has run.</param>
 /// <param name="Status">The node's status; null if it does not respond.</param>
 /// <param name="Ready">Whether it serves.</param>
-/// <param name="HasAnswered">Whether this process has ever responded. Until then it counts as starting.</param>
+/// <param name="HasResponded">Whether this process has ever responded. Until then it counts as starting.</param>
 internal sealed record NodeState(
-    NodePlace Place, int Pid, Phase Phase, int Restarts, TimeSpan Uptime, ClusterStatus? Status, bool Ready, bool HasAnswered);
+    NodePlace Place, int Pid, Phase Phase, int Restarts, TimeSpan Uptime, ClusterStatus? Status, bool Ready, bool HasResponded);

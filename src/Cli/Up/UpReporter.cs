@@ -6,7 +6,7 @@ namespace RaftCluster.Cli.Up;
 internal abstract class UpReporter
 {
     /// <summary>Reads until the channel is closed.</summary>
-    internal abstract Task TellAsync(ChannelReader<UpEvent> events);
+    internal abstract Task ReportAsync(ChannelReader<UpEvent> events);
 
     /// <summary>Formats an event as one line; null if it is not worth reporting.</summary>
     protected static string? Sentence(UpEvent happened) => happened switch

@@ -17,18 +17,18 @@ internal sealed class ServerTrust(Func<X509Certificate2Collection>? authorities)
 
     /// <summary>Validates the certificate that a server presents.</summary>
     /// <exception cref="AuthenticationException">The certificate is not trusted. The message says why.</exception>
-    internal bool Check(object sender, X509Certificate? shown, X509Chain? chain, SslPolicyErrors errors) =>
-        Why((sender as SslStream)?.TargetHostName ?? "", shown, chain, errors) is { } why ? throw new AuthenticationException(why) : true;
+    internal bool Check(object sender, X509Certificate? presented, X509Chain? chain, SslPolicyErrors errors) =>
+        ValidationError((sender as SslStream)?.TargetHostName ?? "", presented, chain, errors) is { } why ? throw new AuthenticationException(why) : true;
 
     /// <summary>Returns why a certificate is not trusted; null if it is.</summary>
-    internal string? Why(string name, X509Certificate? shown, X509Chain? chain, SslPolicyErrors errors) 
+    internal string? ValidationError(string name, X509Certificate? presented, X509Chain? chain, SslPolicyErrors errors) 
 {
-if (shown is not X509Certificate2 certificate)
+if (presented is not X509Certificate2 certificate)
 {
 return "The server shows no certificate";
 }
 
-if (Distrust(certificate, chain, errors) is { } unknown)
+if (ChainError(certificate, chain, errors) is { } unknown)
 {
 return $"The server's certificate, {certificate.Subject}, is by no authority that is known here: {unknown}";
 }
@@ -41,7 +41,7 @@ return $"The server's certificate, {certificate.Subject}, does not name {name}";
 return null;
 }
 
-    private string? Distrust(X509Certificate2 certificate, X509Chain? sent, SslPolicyErrors errors)
+    private string? ChainError(X509Certificate2 certificate, X509Chain? sent, SslPolicyErrors errors)
     {
         if (authorities is null)
         {

@@ -134,8 +134,8 @@ _requests = requests;
     /// <param name="cancellation">Cancels the call.</param>
     public async Task<IReadOnlyList<TokenInfo>> ListAsync(CancellationToken cancellation = default)
     {
-        var answer = await _dispatcher.SendAsync(_requests.Read("token.list", Path, ReadOptions.Default), cancellation);
-        return Requests.Body(answer, ClientJson.Default.TokensBody).Items ?? throw Requests.Malformed("a list of tokens");
+        var response = await _dispatcher.SendAsync(_requests.Read("token.list", Path, ReadOptions.Default), cancellation);
+        return Requests.Body(response, ClientJson.Default.TokensBody).Items ?? throw Requests.Malformed("a list of tokens");
     }
 
     /// <summary>Revokes a token. From then on nodes reject it.</summary>
@@ -144,9 +144,9 @@ _requests = requests;
     /// <returns>Whether the token existed.</returns>
     public async Task<bool> RevokeAsync(string name, CancellationToken cancellation = default)
     {
-        var answer = await _dispatcher.SendAsync(
+        var response = await _dispatcher.SendAsync(
             _requests.Write("token.revoke", HttpMethod.Delete, $"{Path}/{KeyPath.Encode(name)}", default, WriteOptions.Default), cancellation);
-        return answer.Status is not HttpStatusCode.NotFound;
+        return response.Status is not HttpStatusCode.NotFound;
     }
 }
 

@@ -28,7 +28,7 @@ internal sealed class BackupStream : IDisposable
 
     /// <summary>Processes the next bytes of the backup.</summary>
     /// <exception cref="InvalidDataException">It is no backup, or its beginning is damaged.</exception>
-    internal void Take(ReadOnlySpan<byte> bytes)
+    internal void Append(ReadOnlySpan<byte> bytes)
     {
         Length += bytes.Length;
         if (Info is null)
@@ -64,7 +64,7 @@ internal sealed class BackupStream : IDisposable
     /// The SHA-256 of the complete backup as the node reported it; null if it reported none.
     /// </param>
     /// <exception cref="InvalidDataException">The backup is incomplete, or differs from what the node sent.</exception>
-    internal BackupResult End(byte[]? digest)
+    internal BackupResult Complete(byte[]? digest)
     {
         var content = _content.GetCurrentHash();
         _content.AppendData(_tail);

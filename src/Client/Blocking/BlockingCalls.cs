@@ -12,7 +12,7 @@ public static class BlockingCalls
 {
     /// <summary>Whether client calls on this thread use blocking I/O.</summary>
     [field: ThreadStatic]
-    internal static bool IsOn { get; set; }
+    internal static bool IsEnabled { get; set; }
 
     /// <summary>Runs client calls and blocks until they complete.</summary>
     /// <param name="calls">A function that starts the calls.</param>
@@ -22,10 +22,10 @@ public static class BlockingCalls
     /// <param name="calls">A function that starts the calls.</param>
     public static T Run<T>(Func<Task<T>> calls) => Start(calls).GetAwaiter().GetResult();
 
-    /// <summary>Waits between two attempts, by blocking the thread if <see cref="IsOn"/> is set.</summary>
+    /// <summary>Waits between two attempts, by blocking the thread if <see cref="IsEnabled"/> is set.</summary>
     internal static Task DelayAsync(TimeSpan pause, TimeProvider time, CancellationToken cancellation)
     {
-        if (!IsOn || time != TimeProvider.System)
+        if (!IsEnabled || time != TimeProvider.System)
         {
             return Task.Delay(pause, time, cancellation);
         }
@@ -47,16 +47,16 @@ public static class BlockingCalls
         }
 
         var context = SynchronizationContext.Current;
-        var wasOn = IsOn;
+        var wasOn = IsEnabled;
         SynchronizationContext.SetSynchronizationContext(null);
-        IsOn = true;
+        IsEnabled = true;
         try
         {
             return calls();
         }
         finally
         {
-            IsOn = wasOn;
+            IsEnabled = wasOn;
             SynchronizationContext.SetSynchronizationContext(context);
         }
     }

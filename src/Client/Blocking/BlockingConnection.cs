@@ -13,15 +13,15 @@ namespace RaftCluster.Client;
 /// <param name="stream">The socket itself, or a TLS stream over it.</param>
 internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) : IDisposable
 {
-    private const int LongestHead = 64 << 10;
+    private const int MaxHeaderBytes = 64 << 10;
 
     private readonly long _openedAt = Stopwatch.GetTimestamp();
     private readonly BufferedStream _input = new(stream, 16 << 10);
-    private bool _isSpent;
+    private bool _mustClose;
 
     /// <summary>Whether another request may follow.</summary>
     internal bool IsReusable =>
-        !_isSpent && Stopwatch.GetElapsedTime(_openedAt) < Transport.ConnectionLifetime && !socket.IsStale;
+        !_mustClose && Stopwatch.GetElapsedTime(_openedAt) < Transport.ConnectionLifetime && !socket.IsStale;
 
     /// <exception cref="IOException">The connection broke, or the server does not speak HTTP.</exception>
     internal HttpResponseMessage Exchange(HttpRequestMessage request, AttemptTimer timer)
@@ -32,7 +32,7 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
         if (response is { StatusCode: not HttpStatusCode.Continue })
         {
             // The node rejected the request but may still expect its body, so the connection can't be reused.
-            _isSpent = true;
+            _mustClose = true;
             return response;
         }
 
@@ -85,7 +85,7 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
 
         var code = (HttpStatusCode)Number(digits, NumberStyles.None);
         var headers = ReadHeaders();
-        _isSpent |= status[0] == "HTTP/1.0" || Has(headers, "Connection", "close");
+        _mustClose |= status[0] == "HTTP/1.0" || Has(headers, "Connection", "close");
         var hasBody = code is >= HttpStatusCode.OK and not (HttpStatusCode.NoContent or HttpStatusCode.NotModified);
         var body = hasBody ? ReadBody(headers) : [];
         var response = new HttpResponseMessage(code) { Content = new ByteArrayContent(body) };
@@ -104,7 +104,7 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
         while (ReadLine() is { Length: > 0 } line)
         {
             length += line.Length;
-            if (line.Split(':', 2) is not [var name, var value] || length > LongestHead)
+            if (line.Split(':', 2) is not [var name, var value] || length > MaxHeaderBytes)
             {
                 throw new IOException("The response's headers are malformed.");
             }
@@ -134,7 +134,7 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
         }
         else
         {
-            _isSpent = true;
+            _mustClose = true;
             _input.CopyTo(body);
         }
 
@@ -157,7 +157,7 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
         var line = new StringBuilder();
         while (_input.ReadByte() is var next and not '\n')
         {
-            if (next < 0 || line.Length > LongestHead)
+            if (next < 0 || line.Length > MaxHeaderBytes)
             {
                 throw new IOException("The response ended prematurely.");
             }

@@ -120,7 +120,7 @@ internal sealed class BlockingSocket(Socket socket) : Stream
             {
                 timer.Tick();
                 timer.Token.ThrowIfCancellationRequested();
-                if (Stopwatch.GetElapsedTime(started) > Patiences.Of(timeout))
+                if (Stopwatch.GetElapsedTime(started) > Timeouts.Of(timeout))
                 {
                     throw new SocketException((int)SocketError.TimedOut);
                 }

@@ -71,7 +71,7 @@ internal sealed class RenewalThreads : TimeProvider
     {
         while (Next(out var isLastThread) is { } timer)
         {
-            BlockingCalls.IsOn = !isLastThread;
+            BlockingCalls.IsEnabled = !isLastThread;
             timer.Fire();
             lock (_gate)
             {

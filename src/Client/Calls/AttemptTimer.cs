@@ -3,11 +3,11 @@ namespace RaftCluster.Client;
 /// <summary>The time limits of one attempt.</summary>
 /// <param name="Idle">The maximum time without any bytes sent or received.</param>
 /// <param name="Total">The maximum total time.</param>
-/// <param name="LeavesSilentNode">
+/// <param name="AbandonsSilentNode">
 /// Whether to abandon the attempt as soon as its node stops responding to probes, so that it can be retried on another
 /// node.
 /// </param>
-internal readonly record struct AttemptLimits(TimeSpan Idle, TimeSpan Total, bool LeavesSilentNode);
+internal readonly record struct AttemptLimits(TimeSpan Idle, TimeSpan Total, bool AbandonsSilentNode);
 
 /// <summary>
 /// Cancels an attempt that exceeds its <see cref="AttemptLimits"/> or whose node has gone silent. The idle limit
@@ -19,7 +19,7 @@ internal sealed class AttemptTimer : IDisposable
     internal static readonly TimeSpan Period = TimeSpan.FromMilliseconds(100);
 
     /// <summary>The rate, in bytes per second, below which a buffered upload is considered lost.</summary>
-    private const double SlowestUpload = 1024;
+    private const double MinUploadRate = 1024;
 
     /// <summary>An upload counts as quiet only after this many times the longest pause between its parts.</summary>
     private const int PausesUntilQuiet = 4;
@@ -30,7 +30,7 @@ internal sealed class AttemptTimer : IDisposable
     private readonly CancellationTokenSource _end = new();
     private readonly CancellationTokenRegistration _caller;
     private readonly ITimer _timer;
-    private long _movedAt;
+    private long _lastProgressAt;
     private long _uploadLength;
     private long _longestPauseTicks;
     private volatile bool _isDisposed;
@@ -41,7 +41,7 @@ internal sealed class AttemptTimer : IDisposable
         _endpoint = endpoint;
         _limits = limits;
         Token = _end.Token;
-        _movedAt = StartedAt = Time.GetTimestamp();
+        _lastProgressAt = StartedAt = Time.GetTimestamp();
         _caller = cancellation.UnsafeRegister(static timer => ((AttemptTimer)timer!).End(), this);
         _timer = Time.CreateTimer(
             static timer => ((AttemptTimer)timer!).Tick(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
@@ -65,19 +65,19 @@ internal sealed class AttemptTimer : IDisposable
         // The first part has also waited for the connection, which says nothing about the link's rate.
         if (Interlocked.Exchange(ref _uploadLength, length) > 0)
         {
-            var pause = Time.GetElapsedTime(Volatile.Read(ref _movedAt));
+            var pause = Time.GetElapsedTime(Volatile.Read(ref _lastProgressAt));
             Volatile.Write(ref _longestPauseTicks, Math.Max(_longestPauseTicks, pause.Ticks));
         }
 
-        Volatile.Write(ref _movedAt, Time.GetTimestamp());
+        Volatile.Write(ref _lastProgressAt, Time.GetTimestamp());
     }
 
     /// <summary>Records that a part of the response was received.</summary>
     internal void Received()
     {
         Volatile.Write(ref _uploadLength, 0);
-        Volatile.Write(ref _movedAt, Time.GetTimestamp());
-        _monitor.Heard(_endpoint);
+        Volatile.Write(ref _lastProgressAt, Time.GetTimestamp());
+        _monitor.RecordReceived(_endpoint);
     }
 
     /// <summary>
@@ -91,12 +91,12 @@ internal sealed class AttemptTimer : IDisposable
             return;
         }
 
-        var movedAt = Volatile.Read(ref _movedAt);
+        var lastProgressAt = Volatile.Read(ref _lastProgressAt);
         var elapsed = Time.GetElapsedTime(StartedAt);
         // Buffers and proxies hide the progress of an upload's last part, so any sign of life from the node counts as
         // activity.
-        var mayBeUploading = elapsed.TotalSeconds < Volatile.Read(ref _uploadLength) / SlowestUpload;
-        var activeAt = mayBeUploading ? Math.Max(movedAt, _monitor.HeardAt(_endpoint)) : movedAt;
+        var mayBeUploading = elapsed.TotalSeconds < Volatile.Read(ref _uploadLength) / MinUploadRate;
+        var activeAt = mayBeUploading ? Math.Max(lastProgressAt, _monitor.LastReceivedAt(_endpoint)) : lastProgressAt;
 
         // When an upload saturates the link, probes are lost or late, so the upload's own pace is the better signal.
         var usualPause = TimeSpan.FromTicks(mayBeUploading ? Volatile.Read(ref _longestPauseTicks) : 0);
@@ -109,9 +109,9 @@ internal sealed class AttemptTimer : IDisposable
         }
 
         var isWatched = mayBeUploading || _monitor.HasAlternative(_endpoint);
-        var isQuiet = Time.GetElapsedTime(movedAt) >= _monitor.Interval;
-        var isOverdue = Time.GetElapsedTime(movedAt) >= usualPause * PausesUntilQuiet;
-        if (isWatched && isQuiet && _monitor.Check(_endpoint) && isOverdue && _limits.LeavesSilentNode)
+        var isQuiet = Time.GetElapsedTime(lastProgressAt) >= _monitor.Interval;
+        var isOverdue = Time.GetElapsedTime(lastProgressAt) >= usualPause * PausesUntilQuiet;
+        if (isWatched && isQuiet && _monitor.Check(_endpoint) && isOverdue && _limits.AbandonsSilentNode)
         {
             Reason = "it fell silent, or is cut off from the others";
             End();

@@ -35,10 +35,10 @@ internal sealed record Call(HttpMethod Method, string Target)
     /// <summary>Whether the response is at least as new as everything this client has seen.</summary>
     internal bool AdvancesSession { get; init; }
 
-    internal TimeSpan? Patience { get; init; }
+    internal TimeSpan? Timeout { get; init; }
 
     /// <summary>Whether a transfer that is making progress may continue past an explicitly specified timeout.</summary>
-    internal bool OutlastsPatience { get; init; }
+    internal bool OutlastsTimeout { get; init; }
 
     /// <summary>The operation's name in traces, such as <c>kv.put</c>.</summary>
     internal string Name { get; init; } = "";
@@ -69,13 +69,13 @@ internal sealed record Call(HttpMethod Method, string Target)
     /// <summary>
     /// Whether to send <c>Raft-Wait</c>, the node's time limit. False when the target already specifies a wait.
     /// </summary>
-    internal bool StatesWait { get; init; } = true;
+    internal bool SendsWaitHeader { get; init; } = true;
 
     /// <summary>The write as a batch item; null if it can't be batched.</summary>
-    internal GatheredWrite? Item { get; init; }
+    internal GatheredWrite? BatchItem { get; init; }
 
     /// <summary>The maximum response size in bytes; null for no limit.</summary>
-    internal int? LongestAnswer { get; init; }
+    internal int? MaxResponse { get; init; }
 
     internal bool IsWrite => Body is not null;
 

@@ -47,7 +47,7 @@ _started = telemetry.Start();
     /// Adds the trace context to a request: this call's, or the caller's if nothing listens to the client's source.
     /// </summary>
     internal static void Propagate(HttpRequestMessage request) => DistributedContextPropagator.Current.Inject(
-        Activity.Current, request, static (carrier, name, value) => ((HttpRequestMessage)carrier!).Headers.PutIfSound(name, value));
+        Activity.Current, request, static (carrier, name, value) => ((HttpRequestMessage)carrier!).Headers.PutIfValid(name, value));
 
     /// <summary>Records a finished attempt.</summary>
     internal void Attempted(Uri endpoint, Attempt attempt)
@@ -67,25 +67,25 @@ _started = telemetry.Start();
             ["raftcluster.result"] = ClientTelemetry.ResultOf(attempt),
         };
         _ = _activity.SetTag("server.address", endpoint.Host).SetTag("server.port", endpoint.Port);
-        if (attempt is Attempt.Answered answer)
+        if (attempt is Attempt.Answered response)
         {
-            tags["http.response.status_code"] = (int)answer.Status;
-            _ = _activity.SetTag("db.response.status_code", answer.Status.ToString("D"));
+            tags["http.response.status_code"] = (int)response.Status;
+            _ = _activity.SetTag("db.response.status_code", response.Status.ToString("D"));
         }
 
         _ = _activity.AddEvent(new ActivityEvent("attempt", tags: tags));
     }
 
     /// <summary>The call has its response.</summary>
-    internal void Answered(Attempt.Answered answer)
+    internal void Responded(Attempt.Answered response)
     {
         if (_activity is { IsAllDataRequested: true })
         {
             _ = _activity
-                .SetTag("http.response.status_code", (int)answer.Status)
-                .SetTag("raftcluster.node", answer.Headers.Node)
-                .SetTag("raftcluster.revision", answer.Headers.Revision)
-                .SetTag("raftcluster.replayed", answer.Headers.Replayed);
+                .SetTag("http.response.status_code", (int)response.Status)
+                .SetTag("raftcluster.node", response.Headers.Node)
+                .SetTag("raftcluster.revision", response.Headers.Revision)
+                .SetTag("raftcluster.replayed", response.Headers.Replayed);
         }
     }
 

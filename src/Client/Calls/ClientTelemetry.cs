@@ -22,7 +22,7 @@ internal sealed partial class ClientTelemetry
     private readonly Histogram<double> _duration;
     private readonly Counter<long> _retries;
     private readonly Counter<long> _leaderChanges;
-    private Lead? _lead;
+    private Lead? _knownLeader;
 
     internal ClientTelemetry(RaftClusterOptions options)
     {
@@ -86,7 +86,7 @@ internal sealed partial class ClientTelemetry
     }
 
     /// <summary>Records that an attempt failed and will be retried.</summary>
-    internal void Retries(Call call, Uri endpoint, Attempt failed, TimeSpan pause)
+    internal void RecordRetry(Call call, Uri endpoint, Attempt failed, TimeSpan pause)
     {
         var name = NameOf(call);
 var node = endpoint.Authority;
@@ -108,11 +108,11 @@ var result = ResultOf(failed);
     /// Records the leader that a response named. A lagging node may name an earlier leader, so only a later term
     /// counts.
     /// </summary>
-    internal void Hears(string? leader, long? term)
+    internal void ObserveLeader(string? leader, long? term)
     {
-        var known = Volatile.Read(ref _lead);
+        var known = Volatile.Read(ref _knownLeader);
         if (leader is null || term is not { } now || now <= known?.Term
-            || Interlocked.CompareExchange(ref _lead, new Lead(leader, now), known) != known)
+            || Interlocked.CompareExchange(ref _knownLeader, new Lead(leader, now), known) != known)
         {
             return;
         }

@@ -8,11 +8,11 @@ internal static class ClusterCall
     internal static Call View { get; } = new(HttpMethod.Get, "/v1/cluster") { PrefersLeader = true };
 
     /// <summary>Parses the response; null if it did not come from a node.</summary>
-    internal static ClusterStatus? Read(Attempt.Answered answer)
+    internal static ClusterStatus? Read(Attempt.Answered response)
     {
         try
         {
-            return JsonSerializer.Deserialize(answer.Body, ClientJson.Default.ClusterStatus);
+            return JsonSerializer.Deserialize(response.Body, ClientJson.Default.ClusterStatus);
         }
         catch (JsonException)
         {

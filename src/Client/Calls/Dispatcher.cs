@@ -10,31 +10,31 @@ namespace RaftCluster.Client;
 /// failure is reported as an unknown outcome, unless its response settles the question.
 /// </summary>
 internal sealed class Dispatcher(
-    RaftClusterOptions options, Transport transport, NodeMonitor monitor, SessionKeeper session)
+    RaftClusterOptions options, Transport transport, NodeMonitor monitor, SessionTracker session)
 {
-    private static readonly TimeSpan _longestWait = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan _shortestAttempt = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan _enoughForOthers = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _maxWait = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _minAttemptTime = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _reserveForOtherNodes = TimeSpan.FromSeconds(10);
 
     /// <summary>
     /// A single endpoint may be a load balancer, whose healthy nodes respond to the probes meant for a silent one. A
     /// long poll to such an endpoint is therefore resent after this time.
     /// </summary>
-    private static readonly TimeSpan _longestUnwatchedWait = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan _maxUnwatchedWait = TimeSpan.FromSeconds(30);
 
     /// <summary>
     /// A body above this size is sent with <c>Expect: 100-continue</c>, so that "too large" arrives as a response
     /// instead of a broken connection.
     /// </summary>
-    private const int AskFirstAbove = 256 * 1024;
+    private const int ExpectContinueThreshold = 256 * 1024;
 
     private readonly ClientTelemetry _telemetry = new(options);
 
-    private readonly EndpointBook _book = new(options.Endpoints, options.FollowLeader, monitor);
+    private readonly EndpointSelector _selector = new(options.Endpoints, options.FollowLeader, monitor);
 
-    private Gatherer? _gatherer;
+    private WriteBatcher? _batcher;
 
-    internal Dispatcher(RaftClusterOptions options, Transport transport, SessionKeeper session)
+    internal Dispatcher(RaftClusterOptions options, Transport transport, SessionTracker session)
         : this(options, transport, new NodeMonitor(options, transport.Http, transport), session)
     {
     }
@@ -42,7 +42,7 @@ internal sealed class Dispatcher(
     /// <summary>The newest session token; null for none.</summary>
     internal string? SessionToken => session.Token;
 
-    internal EndpointBook Book => _book;
+    internal EndpointSelector Selector => _selector;
 
     internal RaftClusterOptions Options => options;
 
@@ -65,9 +65,9 @@ internal sealed class Dispatcher(
         using var trace = CallTrace.Start(call, _telemetry);
         try
         {
-            var answer = await SendAsync(call, trace, cancellation);
-            trace.Answered(answer);
-            return answer;
+            var response = await SendAsync(call, trace, cancellation);
+            trace.Responded(response);
+            return response;
         }
         catch (Exception failure)
         {
@@ -78,45 +78,45 @@ internal sealed class Dispatcher(
 
     private async Task<Attempt.Answered> SendAsync(Call call, CallTrace trace, CancellationToken cancellation)
     {
-        var patience = Patiences.Of(call.Patience ?? options.Patience);
+        var timeout = Timeouts.Of(call.Timeout ?? options.Patience);
         var started = options.Time.GetTimestamp();
         var failures = new Failures();
         var pauses = 0;
-        var isAlone = call.Item is null || BlockingCalls.IsOn;
-        var outlasts = call.OutlastsPatience || (call.Patience ?? options.StatedPatience) is null;
-        if (call.PrefersLeader && _book.TakeUnresolvedLeader())
+        var isUnbatched = call.BatchItem is null || BlockingCalls.IsEnabled;
+        var outlasts = call.OutlastsTimeout || (call.Timeout ?? options.SpecifiedTimeout) is null;
+        if (call.PrefersLeader && _selector.TakeUnresolvedLeader())
         {
-            await FindLeaderAsync(patience, cancellation);
+            await FindLeaderAsync(timeout, cancellation);
         }
 
         for (var attempts = 1; ; attempts++)
         {
             cancellation.ThrowIfCancellationRequested();
-            var remaining = patience - options.Time.GetElapsedTime(started);
-            var endpoint = _book.Choose(call.PrefersLeader);
+            var remaining = timeout - options.Time.GetElapsedTime(started);
+            var endpoint = _selector.Choose(call.PrefersLeader);
             if (remaining <= TimeSpan.Zero)
             {
                 // A backoff delay may overshoot. On a busy machine the timeout may even expire before the first
                 // attempt.
                 if (attempts == 1)
                 {
-                    failures.Note(endpoint, new Attempt.NotSent("no time was left to try it", new TimeoutException()), leavesOpen: false);
+                    failures.Record(endpoint, new Attempt.NotSent("no time was left to try it", new TimeoutException()), mayBeApplied: false);
                 }
 
                 throw failures.AsException();
             }
 
-            var limit = Limit(call, endpoint, patience, remaining);
-            var limits = LimitsOf(call, limit, outlasts ? Patiences.Endless : remaining);
-            var gathered = isAlone ? null : await Gathering().TryAsync(call, endpoint, limit, cancellation);
+            var limit = IdleLimit(call, endpoint, timeout, remaining);
+            var limits = LimitsOf(call, limit, outlasts ? Timeouts.Endless : remaining);
+            var batched = isUnbatched ? null : await GetBatcher().TryAsync(call, endpoint, limit, cancellation);
             // An idempotency key is bound to one form of the write, batched or single. Once the key may have been used,
             // the node would take the other form for a different write.
-            isAlone |= gathered is null && !failures.LeftOpen;
-            var attempt = gathered ?? (isAlone
+            isUnbatched |= batched is null && !failures.MayBeApplied;
+            var attempt = batched ?? (isUnbatched
                 ? await TryAsync(call, endpoint, limits, cancellation)
                 : new Attempt.NotSent("it rejected the batch that contained this request", new InvalidOperationException("the key may be of a batch's item")));
             trace.Attempted(endpoint, attempt);
-            if (call.FollowsSession && BeginsSession(call.Session, attempt))
+            if (call.FollowsSession && TryResetSession(call.Session, attempt))
             {
                 call = call with { Session = session.Token, FollowsSession = false };
                 continue;
@@ -128,9 +128,9 @@ internal sealed class Dispatcher(
                 case not Verdict.Retry when failures.Applied is { } applied
                     && attempt is not Attempt.Answered { Status: < HttpStatusCode.MultipleChoices }:
                     throw applied;
-                case Verdict.Done when Known(attempt):
+                case Verdict.Done when IsOutcomeKnown(attempt):
                     return Accept(call, (Attempt.Answered)attempt with { Attempts = attempts }, endpoint);
-                case Verdict.Fail when Known(attempt):
+                case Verdict.Fail when IsOutcomeKnown(attempt):
                     throw Failed(call, (Attempt.Answered)attempt, endpoint);
                 case Verdict.Done or Verdict.Fail:
                     throw new OutcomeUnknownException(
@@ -141,13 +141,13 @@ internal sealed class Dispatcher(
                     throw Unknown(attempt, endpoint);
             }
 
-            failures.Note(endpoint, attempt, RetryPolicy.LeavesOpen(call.Kind, attempt));
-            call = failures.LeftOpen && call.IsRepeat != true ? call with { IsRepeat = true } : call;
-            _book.Avoid(endpoint);
+            failures.Record(endpoint, attempt, RetryPolicy.MayHaveApplied(call.Kind, attempt));
+            call = failures.MayBeApplied && call.IsRepeat != true ? call with { IsRepeat = true } : call;
+            _selector.Avoid(endpoint);
             Learn(call, attempt);
-            remaining = patience - options.Time.GetElapsedTime(started);
+            remaining = timeout - options.Time.GetElapsedTime(started);
             // Another node may be healthy, so back off only after a response, or after every endpoint has failed.
-            var pause = attempt is Attempt.Answered || attempts % _book.Endpoints.Length == 0
+            var pause = attempt is Attempt.Answered || attempts % _selector.Endpoints.Length == 0
                 ? Pause(pauses++, attempt)
                 : TimeSpan.Zero;
             if (pause >= remaining)
@@ -155,43 +155,43 @@ internal sealed class Dispatcher(
                 throw failures.AsException();
             }
 
-            _telemetry.Retries(call, endpoint, attempt, pause);
+            _telemetry.RecordRetry(call, endpoint, attempt, pause);
             if (pause > TimeSpan.Zero)
             {
                 await BlockingCalls.DelayAsync(pause, options.Time, cancellation);
             }
         }
 
-        bool Known(Attempt attempt) => !failures.LeftOpen || RetryPolicy.Settles(call, (Attempt.Answered)attempt);
+        bool IsOutcomeKnown(Attempt attempt) => !failures.MayBeApplied || RetryPolicy.Settles(call, (Attempt.Answered)attempt);
     }
 
     /// <summary>Adopts the session token of a restored cluster that has rejected the client's token.</summary>
     /// <returns>Whether the client now has another token than the one that was sent.</returns>
-    internal bool BeginsSession(string? sent, Attempt? attempt)
+    internal bool TryResetSession(string? sent, Attempt? attempt)
     {
-        if (attempt is not Attempt.Answered answer || !SessionKeeper.IsRefused(answer.Problem))
+        if (attempt is not Attempt.Answered response || !SessionTracker.IsRejected(response.Problem))
         {
             return false;
         }
 
-        session.Observe(answer.Headers.Session, answer.Headers.Revision, advances: false, refuses: true);
+        session.Observe(response.Headers.Session, response.Headers.Revision, advances: false, rejects: true);
         return session.Token != sent;
     }
 
     /// <summary>Sends a call once to one node, without retries.</summary>
-    internal async Task<Attempt.Answered> AskAsync(Call call, Uri endpoint, CancellationToken cancellation)
+    internal async Task<Attempt.Answered> SendOnceAsync(Call call, Uri endpoint, CancellationToken cancellation)
     {
-        var patience = Patiences.Of(call.Patience ?? options.Patience);
-        var limits = new AttemptLimits(patience, patience, LeavesSilentNode: false);
+        var timeout = Timeouts.Of(call.Timeout ?? options.Patience);
+        var limits = new AttemptLimits(timeout, timeout, AbandonsSilentNode: false);
         var attempt = await TryAsync(call, endpoint, limits, cancellation);
-        if (attempt is Attempt.Answered answer)
+        if (attempt is Attempt.Answered response)
         {
-            Learn(call, answer);
-            return answer;
+            Learn(call, response);
+            return response;
         }
 
         var failures = new Failures();
-        failures.Note(endpoint, attempt, leavesOpen: false);
+        failures.Record(endpoint, attempt, mayBeApplied: false);
         throw failures.AsException();
     }
 
@@ -199,26 +199,26 @@ internal sealed class Dispatcher(
     /// Fetches the members' addresses, because responses name the leader only by id. Runs once, and again when an
     /// unknown member leads.
     /// </summary>
-    private async Task FindLeaderAsync(TimeSpan patience, CancellationToken cancellation)
+    private async Task FindLeaderAsync(TimeSpan timeout, CancellationToken cancellation)
     {
-        var limit = patience / 2 < _shortestAttempt ? patience / 2 : _shortestAttempt;
-        var attempt = await TryAsync(ClusterCall.View, _book.Choose(prefersLeader: false), limit, cancellation);
+        var limit = timeout / 2 < _minAttemptTime ? timeout / 2 : _minAttemptTime;
+        var attempt = await TryAsync(ClusterCall.View, _selector.Choose(prefersLeader: false), limit, cancellation);
         // If this fails, the call goes to any node, which forwards it at the cost of one hop.
-        if (attempt is Attempt.Answered { Status: HttpStatusCode.OK } answer && ClusterCall.Read(answer) is { } status)
+        if (attempt is Attempt.Answered { Status: HttpStatusCode.OK } response && ClusterCall.Read(response) is { } status)
         {
-            _book.LearnMembers(status);
+            _selector.LearnMembers(status);
         }
     }
 
-    private Gatherer Gathering() =>
-        LazyInitializer.EnsureInitialized(ref _gatherer, () => new Gatherer(options.Time, TryAsync));
+    private WriteBatcher GetBatcher() =>
+        LazyInitializer.EnsureInitialized(ref _batcher, () => new WriteBatcher(options.Time, TryAsync));
 
     /// <summary>
     /// Abandoning a write that can't be retried would make its outcome unknown, so such a write keeps waiting for a
     /// silent node.
     /// </summary>
     private static AttemptLimits LimitsOf(Call call, TimeSpan idle, TimeSpan total) =>
-        new(idle, total, LeavesSilentNode: call.Kind is not CallKind.Write);
+        new(idle, total, AbandonsSilentNode: call.Kind is not CallKind.Write);
 
     private Task<Attempt> TryAsync(Call call, Uri endpoint, TimeSpan limit, CancellationToken cancellation) =>
         TryAsync(call, endpoint, LimitsOf(call, limit, limit), cancellation);
@@ -226,12 +226,12 @@ internal sealed class Dispatcher(
     private async Task<Attempt> TryAsync(Call call, Uri endpoint, AttemptLimits limits, CancellationToken cancellation)
     {
         using var timer = new AttemptTimer(monitor, endpoint, limits, cancellation);
-        var body = call.Body is { } bytes ? new NotedContent(bytes, timer) : null;
+        var body = call.Body is { } bytes ? new TrackedContent(bytes, timer) : null;
         try
         {
             using var request = Request(call, endpoint, body, limits);
             using var response = await transport.SendAsync(request, endpoint, timer);
-            var answer = await AnswerReader.ReadAsync(response, options.Time, timer, call.LongestAnswer, timer.Token);
+            var answer = await ResponseReader.ReadAsync(response, options.Time, timer, call.MaxResponse, timer.Token);
             return answer with { SentAt = timer.StartedAt };
         }
         catch (OperationCanceledException stopped)
@@ -239,18 +239,18 @@ internal sealed class Dispatcher(
             cancellation.ThrowIfCancellationRequested();
             // Only HTTP/1.1 sends headers and body together, so only there does an unread body prove that nothing was
             // sent.
-            return body is { Begun: false } && !options.Http2
-                ? new Attempt.NotSent("no connection in time" + Way(endpoint), stopped)
+            return body is { HasStarted: false } && !options.Http2
+                ? new Attempt.NotSent("no connection in time" + ProxyHint(endpoint), stopped)
                 : new Attempt.Lost(timer.Reason, new TimeoutException(timer.Reason, stopped));
         }
         catch (HttpRequestException failed) when (NeverSent(failed.HttpRequestError))
         {
-            return new Attempt.NotSent(Reason(failed) + Way(endpoint), failed);
+            return new Attempt.NotSent(Reason(failed) + ProxyHint(endpoint), failed);
         }
         catch (SocketException failed)
         {
             // An unwrapped SocketException means that connecting failed, before anything was sent.
-            return new Attempt.NotSent(failed.Message + Way(endpoint), failed);
+            return new Attempt.NotSent(failed.Message + ProxyHint(endpoint), failed);
         }
         catch (Exception broken) when (broken is HttpRequestException or IOException)
         {
@@ -258,7 +258,7 @@ internal sealed class Dispatcher(
         }
     }
 
-    private HttpRequestMessage Request(Call call, Uri endpoint, NotedContent? body, AttemptLimits limits)
+    private HttpRequestMessage Request(Call call, Uri endpoint, TrackedContent? body, AttemptLimits limits)
     {
         var target = call.TargetWithin?.Invoke(limits.Total) ?? call.Target;
         var request = Requests.Message(options, call.Method, endpoint, target);
@@ -268,10 +268,10 @@ internal sealed class Dispatcher(
             request.Headers.Put(name, value);
         }
 
-        if (call.StatesWait)
+        if (call.SendsWaitHeader)
         {
             // The node times out before the client does, so that its reason arrives.
-            var wait = limits.Idle * 0.8 < _longestWait ? limits.Idle * 0.8 : _longestWait;
+            var wait = limits.Idle * 0.8 < _maxWait ? limits.Idle * 0.8 : _maxWait;
             request.Headers.Put("Raft-Wait", WireNames.Of(wait));
         }
 
@@ -295,7 +295,7 @@ internal sealed class Dispatcher(
             body!.Headers.Put("Content-Type", type);
         }
 
-        if (call.Body is { Length: > AskFirstAbove })
+        if (call.Body is { Length: > ExpectContinueThreshold })
         {
             request.Headers.ExpectContinue = true;
         }
@@ -305,38 +305,38 @@ internal sealed class Dispatcher(
     }
 
     /// <summary>How long an attempt may go without moving bytes, at a node that is not silent.</summary>
-    private TimeSpan Limit(Call call, Uri endpoint, TimeSpan patience, TimeSpan remaining)
+    private TimeSpan IdleLimit(Call call, Uri endpoint, TimeSpan timeout, TimeSpan remaining)
     {
         // Such a call subtracts the time already waited from its next request, which must still have time for a
         // response.
-        if (call.TargetWithin is not null && remaining > _longestUnwatchedWait * 2 && !monitor.HasAlternative(endpoint))
+        if (call.TargetWithin is not null && remaining > _maxUnwatchedWait * 2 && !monitor.HasAlternative(endpoint))
         {
-            return _longestUnwatchedWait;
+            return _maxUnwatchedWait;
         }
 
         // Abandoning a non-retryable write early would make its outcome unknown. Other calls can move to another node.
-        if (call.Kind is CallKind.Write || !call.StatesWait || _book.Endpoints.Length == 1)
+        if (call.Kind is CallKind.Write || !call.SendsWaitHeader || _selector.Endpoints.Length == 1)
         {
             return remaining;
         }
 
         // Buffers hide the first seconds of a long upload, and a retry on another node would have to cross the same
         // link.
-        if (call.Body is { Length: > NotedContent.PartLength * 4 } && patience != Patiences.Endless)
+        if (call.Body is { Length: > TrackedContent.PartLength * 4 } && timeout != Timeouts.Endless)
         {
             return remaining;
         }
 
-        if (patience == Patiences.Endless)
+        if (timeout == Timeouts.Endless)
         {
             // A silent node must not block the call forever. Each attempt gets longer, so that a slow response
             // eventually arrives.
-            return _enoughForOthers + (patience - remaining);
+            return _reserveForOtherNodes + (timeout - remaining);
         }
 
         // A long timeout suggests a slow request, so give this node most of it, and reserve just enough to try the
         // others.
-        var share = TimeSpan.FromTicks(Math.Max(remaining.Ticks / 2, Math.Max(_shortestAttempt.Ticks, (remaining - _enoughForOthers).Ticks)));
+        var share = TimeSpan.FromTicks(Math.Max(remaining.Ticks / 2, Math.Max(_minAttemptTime.Ticks, (remaining - _reserveForOtherNodes).Ticks)));
         return share < remaining ? share : remaining;
     }
 
@@ -346,35 +346,35 @@ internal sealed class Dispatcher(
         return attempt is Attempt.Answered { RetryAfter: { } asked } && asked > pause ? asked : pause;
     }
 
-    private Attempt.Answered Accept(Call call, Attempt.Answered answer, Uri endpoint)
+    private Attempt.Answered Accept(Call call, Attempt.Answered response, Uri endpoint)
     {
-        Learn(call, answer);
+        Learn(call, response);
         // Any web server can return 404. It means "no such row" only if it comes from a node.
-        return answer.Status is not HttpStatusCode.NotFound || answer.Headers.Node is not null
-            ? answer
+        return response.Status is not HttpStatusCode.NotFound || response.Headers.Node is not null
+            ? response
             : throw new RaftClusterException(
                 $"{endpoint} does not respond as a RaftCluster node (404 without a Raft-Node header).", Outcome.NotApplied, endpoint, inner: null);
     }
 
     private void Learn(Call call, Attempt attempt)
     {
-        if (attempt is Attempt.Answered answer)
+        if (attempt is Attempt.Answered response)
         {
-            session.Observe(answer.Headers.Session, answer.Headers.Revision, call.AdvancesSession && (int)answer.Status < 400);
-            _telemetry.Hears(answer.Headers.Leader, answer.Headers.Term);
-            _book.LearnLeader(answer.Problem?.Leader?.Id ?? answer.Headers.Leader, answer.Problem?.Leader?.Url);
+            session.Observe(response.Headers.Session, response.Headers.Revision, call.AdvancesSession && (int)response.Status < 400);
+            _telemetry.ObserveLeader(response.Headers.Leader, response.Headers.Term);
+            _selector.LearnLeader(response.Problem?.Leader?.Id ?? response.Headers.Leader, response.Problem?.Leader?.Url);
         }
     }
 
-    private static RaftClusterException Failed(Call call, Attempt.Answered answer, Uri endpoint)
+    private static RaftClusterException Failed(Call call, Attempt.Answered response, Uri endpoint)
     {
-        var problem = answer.Failure;
+        var problem = response.Failure;
         if (problem.Outcome is Outcome.Unspecified)
         {
             problem = problem with { Outcome = Outcome.NotApplied };
         }
 
-        if (call.IsFenced && SessionKeeper.IsRefused(problem))
+        if (call.IsFenced && SessionTracker.IsRejected(problem))
         {
             problem = problem with
             {
@@ -391,13 +391,13 @@ internal sealed class Dispatcher(
 
     private static OutcomeUnknownException Unknown(Attempt attempt, Uri endpoint) => attempt switch
     {
-        Attempt.Answered answer => new OutcomeUnknownException(answer.Failure, endpoint),
+        Attempt.Answered response => new OutcomeUnknownException(response.Failure, endpoint),
         Attempt.Lost lost => new OutcomeUnknownException(
             $"{endpoint.Authority}: {lost.Reason}; whether the write was applied is unknown.", endpoint, lost.Cause),
         _ => throw new ArgumentOutOfRangeException(nameof(attempt), attempt, null),
     };
 
-    private string Way(Uri endpoint) => options.Handler is null ? OutsideProxy.Way(endpoint) : "";
+    private string ProxyHint(Uri endpoint) => options.Handler is null ? OutsideProxy.ErrorHint(endpoint) : "";
 
     private static bool NeverSent(HttpRequestError error) => error
         is HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError

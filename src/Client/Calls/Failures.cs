@@ -9,12 +9,12 @@ internal sealed class Failures
     private Uri? _lastEndpoint;
 
     /// <summary>Whether any attempt may have applied the write.</summary>
-    internal bool LeftOpen { get; private set; }
+    internal bool MayBeApplied { get; private set; }
 
     /// <summary>The error of a node that reported the write as applied. No later failure overrides it.</summary>
     internal RaftClusterException? Applied { get; private set; }
 
-    internal void Note(Uri endpoint, Attempt attempt, bool leavesOpen)
+    internal void Record(Uri endpoint, Attempt attempt, bool mayBeApplied)
     {
         _last[endpoint] = attempt;
 _lastEndpoint = endpoint;
@@ -23,21 +23,21 @@ _lastEndpoint = endpoint;
             Applied = new RaftClusterException(late.Failure, endpoint);
         }
 
-        LeftOpen |= leavesOpen || Applied is not null;
+        MayBeApplied |= mayBeApplied || Applied is not null;
     }
 
     /// <summary>
-    /// Returns the exception for a call that timed out. Unless <see cref="LeftOpen"/> is set, a write was certainly not
+    /// Returns the exception for a call that timed out. Unless <see cref="MayBeApplied"/> is set, a write was certainly not
     /// applied.
     /// </summary>
-    internal RaftClusterException AsException() => Applied ?? (LeftOpen ? Unknown() : Unavailable());
+    internal RaftClusterException AsException() => Applied ?? (MayBeApplied ? Unknown() : Unavailable());
 
     private OutcomeUnknownException Unknown()
     {
         // Prefer a node's own report of the unknown outcome, if the last attempt has one.
         var last = _last[_lastEndpoint!];
-        return last is Attempt.Answered { Problem.Outcome: Outcome.Unknown } answer
-            ? new OutcomeUnknownException(answer.Failure, _lastEndpoint)
+        return last is Attempt.Answered { Problem.Outcome: Outcome.Unknown } response
+            ? new OutcomeUnknownException(response.Failure, _lastEndpoint)
             : new OutcomeUnknownException($"Whether the write was applied is unknown. {Summary()}", _lastEndpoint, Cause(last));
     }
 
@@ -66,9 +66,9 @@ _lastEndpoint = endpoint;
 
         return last switch
         {
-            Attempt.Answered answer when RetryPolicy.IsUnavailable(answer.Status) =>
-                new ClusterUnavailableException(answer.Failure, _lastEndpoint),
-            Attempt.Answered answer => new RaftClusterException(answer.Failure, _lastEndpoint),
+            Attempt.Answered response when RetryPolicy.IsUnavailable(response.Status) =>
+                new ClusterUnavailableException(response.Failure, _lastEndpoint),
+            Attempt.Answered response => new RaftClusterException(response.Failure, _lastEndpoint),
             _ => new ClusterUnavailableException(Summary(), _lastEndpoint, Cause(last)),
         };
     }
@@ -82,7 +82,7 @@ _lastEndpoint = endpoint;
     {
         Attempt.NotSent failed => $"{at.Key.Authority}: {failed.Reason}",
         Attempt.Lost failed => $"{at.Key.Authority}: {failed.Reason}",
-        Attempt.Answered answer => $"{at.Key.Authority}: {answer.Failure}",
+        Attempt.Answered response => $"{at.Key.Authority}: {response.Failure}",
         _ => at.Key.Authority,
     };
 }

@@ -14,7 +14,7 @@ namespace RaftCluster.Client;
 /// </remarks>
 internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker http, Transport? transport = null)
 {
-    private const int LongestProbeResponse = 64 << 10;
+    private const int MaxProbeResponseLength = 64 << 10;
 
     private static readonly TimeSpan _probeTimeout = TimeSpan.FromSeconds(5);
 
@@ -24,7 +24,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
     private volatile bool _hasSeenSilence;
 
     /// <summary>How long an attempt waits before its node is probed, and how long the probe may take.</summary>
-    internal TimeSpan Interval { get; } = Patiences.Of(options.SilenceTimeout) / 2;
+    internal TimeSpan Interval { get; } = Timeouts.Of(options.SilenceTimeout) / 2;
 
     internal TimeProvider Time => _time;
 
@@ -32,10 +32,10 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
     internal bool HasAlternative(Uri endpoint) => options.Endpoints.Any(other => other != endpoint);
 
     /// <summary>Records that bytes were received from a node.</summary>
-    internal void Heard(Uri endpoint)
+    internal void RecordReceived(Uri endpoint)
     {
         var node = NodeAt(endpoint);
-        Volatile.Write(ref node.HeardAt, _time.GetTimestamp());
+        Volatile.Write(ref node.LastReceivedAt, _time.GetTimestamp());
         if (node.IsSuspect)
         {
             lock (_gate)
@@ -47,14 +47,14 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
     }
 
     /// <summary>When bytes last came from a node; <see cref="long.MinValue"/> for never.</summary>
-    internal long HeardAt(Uri endpoint) => Volatile.Read(ref NodeAt(endpoint).HeardAt);
+    internal long LastReceivedAt(Uri endpoint) => Volatile.Read(ref NodeAt(endpoint).LastReceivedAt);
 
     /// <summary>
     /// Whether new calls should avoid a node. Also probes an avoided node, so that its recovery is noticed.
     /// </summary>
     internal bool IsAvoided(Uri endpoint)
     {
-        if (!_hasSeenSilence || NodeAt(endpoint) is not { IsGivenUp: true } node)
+        if (!_hasSeenSilence || NodeAt(endpoint) is not { IsUnusable: true } node)
         {
             return false;
         }
@@ -71,7 +71,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
     {
         var node = NodeAt(endpoint);
         Probe(node, unlessSince: null);
-        if (node.IsGivenUp)
+        if (node.IsUnusable)
         {
             return true;
         }
@@ -88,18 +88,18 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
                 }
             }
         }
-        else if (node.Answered is { HasLeader: false } own && IsRecent(own.SentAt)
+        else if (node.Responded is { HasLeader: false } own && IsRecent(own.SentAt)
             && HasWitness(node, own.SentAt, static probe => probe.HasLeader))
         {
             node.IsCutOff = true;
         }
 
-        if (node.IsGivenUp)
+        if (node.IsUnusable)
         {
             _hasSeenSilence = true;
         }
 
-        return node.IsGivenUp;
+        return node.IsUnusable;
     }
 
     /// <summary>When the node was first found inactive for an interval; null while it is active.</summary>
@@ -107,7 +107,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
     {
         lock (_gate)
         {
-            if (!node.IsSuspect && !IsRecent(Volatile.Read(ref node.HeardAt)))
+            if (!node.IsSuspect && !IsRecent(Volatile.Read(ref node.LastReceivedAt)))
             {
                 node.SuspectedAt = _time.GetTimestamp();
                 node.IsSuspect = true;
@@ -121,14 +121,14 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
     /// Whether another node's probe, sent at or after <paramref name="since"/>, proves that the problem is at the
     /// suspect. Probes the nodes that have no such result.
     /// </summary>
-    private bool HasWitness(Node suspect, long since, Func<AnsweredProbe, bool> shows)
+    private bool HasWitness(Node suspect, long since, Func<AnsweredProbe, bool> proves)
     {
-        var isShown = false;
+        var isProven = false;
         foreach (var witness in options.Endpoints.Where(other => other != suspect.Endpoint).Select(NodeAt))
         {
-            if (witness.Answered is { } probe && probe.SentAt >= since)
+            if (witness.Responded is { } probe && probe.SentAt >= since)
             {
-                isShown |= shows(probe);
+                isProven |= proves(probe);
             }
             else
             {
@@ -136,7 +136,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
             }
         }
 
-        return isShown;
+        return isProven;
     }
 
     /// <summary>Probes a node, unless a probe is in flight or one was sent within the interval.</summary>
@@ -146,12 +146,12 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
     {
         lock (_gate)
         {
-            if (node.IsProbed || (IsRecent(node.ProbedAt) && node.ProbedAt >= (unlessSince ?? long.MinValue)))
+            if (node.IsProbeInFlight || (IsRecent(node.ProbedAt) && node.ProbedAt >= (unlessSince ?? long.MinValue)))
             {
                 return;
             }
 
-            node.IsProbed = true;
+            node.IsProbeInFlight = true;
             node.ProbedAt = _time.GetTimestamp();
         }
 
@@ -174,7 +174,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
     private async Task<HttpResponseMessage> SendProbeAsync(
         HttpRequestMessage request, Uri endpoint, CancellationToken cancellation)
     {
-        if (transport is null || !BlockingCalls.IsOn)
+        if (transport is null || !BlockingCalls.IsEnabled)
         {
             return await http.SendAsync(request, cancellation);
         }
@@ -182,7 +182,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
         // The timer gets a monitor of its own: a probe starts no probes, and a proxy's bytes are not the node's.
         var unwatched = new NodeMonitor(options with { Endpoints = [endpoint] }, http);
         var limit = _probeTimeout + Interval;
-        var limits = new AttemptLimits(limit, limit, LeavesSilentNode: false);
+        var limits = new AttemptLimits(limit, limit, AbandonsSilentNode: false);
         using var timer = new AttemptTimer(unwatched, endpoint, limits, cancellation);
         return await transport.SendAsync(request, endpoint, timer);
     }
@@ -201,12 +201,12 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
                 return;
             }
 
-            await response.Content.LoadIntoBufferAsync(LongestProbeResponse, timeout.Token);
+            await response.Content.LoadIntoBufferAsync(MaxProbeResponseLength, timeout.Token);
             var checks = await response.Content.ReadAsStringAsync(timeout.Token);
             var hasLeader = !checks.Contains("[-]leader:", StringComparison.Ordinal);
-            node.Answered = new AnsweredProbe(node.ProbedAt, _time.GetElapsedTime(node.ProbedAt), hasLeader);
+            node.Responded = new AnsweredProbe(node.ProbedAt, _time.GetElapsedTime(node.ProbedAt), hasLeader);
             node.IsCutOff &= !hasLeader;
-            Heard(node.Endpoint);
+            RecordReceived(node.Endpoint);
         }
         catch (Exception)
         {
@@ -216,7 +216,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
         {
             lock (_gate)
             {
-                node.IsProbed = false;
+                node.IsProbeInFlight = false;
             }
         }
     }
@@ -229,17 +229,17 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
 
     private sealed class Node(Uri endpoint)
     {
-        internal long HeardAt = long.MinValue;
+        internal long LastReceivedAt = long.MinValue;
         internal long ProbedAt = long.MinValue;
         internal long SuspectedAt;
-        internal bool IsProbed;
+        internal bool IsProbeInFlight;
         internal volatile bool IsSuspect;
         internal volatile bool IsSilent;
         internal volatile bool IsCutOff;
-        internal volatile AnsweredProbe? Answered;
+        internal volatile AnsweredProbe? Responded;
 
         internal Uri Endpoint => endpoint;
 
-        internal bool IsGivenUp => IsSilent || IsCutOff;
+        internal bool IsUnusable => IsSilent || IsCutOff;
     }
 }

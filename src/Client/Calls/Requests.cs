@@ -5,13 +5,13 @@ using System.Text.Json.Serialization.Metadata;
 namespace RaftCluster.Client;
 
 /// <summary>Builds a <see cref="Call"/> from the caller's read or write options, and parses response bodies.</summary>
-internal sealed class Requests(RaftClusterOptions options, SessionKeeper session)
+internal sealed class Requests(RaftClusterOptions options, SessionTracker session)
 {
     private static readonly UriCreationOptions _asWritten = new() { DangerousDisablePathAndQueryCanonicalization = true };
 
-    internal TimeSpan Patience => Patiences.Of(options.Patience);
+    internal TimeSpan Timeout => Timeouts.Of(options.Patience);
 
-    internal bool ThrowsOnRefusal(WriteOptions write) => write.ThrowOnRefusal ?? options.ThrowOnRefusal;
+    internal bool ThrowsOnRejection(WriteOptions write) => write.ThrowOnRefusal ?? options.ThrowOnRefusal;
 
     internal Call Read(string name, string target, ReadOptions read)
     {
@@ -20,18 +20,18 @@ internal sealed class Requests(RaftClusterOptions options, SessionKeeper session
         return new Call(HttpMethod.Get, target)
         {
             Name = name,
-            Headers = Stated(
+            Headers = NonNullHeaders(
                 // Linearizable is the node's default. Sending it explicitly would override the r of a table without a
                 // leader.
                 ("Raft-Consistency", read.Consistency is null && consistency is Consistency.Linearizable ? null : WireNames.Of(consistency)),
-                ("Raft-Max-Staleness", read.MaxStaleness is { } most ? WireNames.Of(most) : null),
+                ("Raft-Max-Staleness", read.MaxStaleness is { } max ? WireNames.Of(max) : null),
                 ("Raft-R", read.R?.ToString()),
                 ("Raft-Sloppy", Switch(read.Sloppy))),
             Session = consistency is Consistency.Session ? session.Token : null,
             FollowsSession = consistency is Consistency.Session,
             PrefersLeader = consistency is Consistency.Linearizable,
             AdvancesSession = consistency is Consistency.Linearizable or Consistency.Session,
-            Patience = read.Patience,
+            Timeout = read.Patience,
         };
     }
 
@@ -62,7 +62,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionKeeper session
             granted ??= fence.Grant?.Client == session ? fence.Grant?.Session : null;
         }
 
-        headers.AddRange(Stated(("Raft-W", write.W?.ToString()), ("Raft-Sloppy", Switch(write.Sloppy)), ("Raft-Resolve", HeaderText.OrNone(write.Resolve, "The context"))));
+        headers.AddRange(NonNullHeaders(("Raft-W", write.W?.ToString()), ("Raft-Sloppy", Switch(write.Sloppy)), ("Raft-Resolve", HeaderText.OrNone(write.Resolve, "The context"))));
         return new Call(method, target)
         {
             Name = name,
@@ -73,9 +73,9 @@ internal sealed class Requests(RaftClusterOptions options, SessionKeeper session
             IsFenced = granted is not null,
             PrefersLeader = true,
             AdvancesSession = true,
-            Patience = write.Patience,
+            Timeout = write.Patience,
             IdempotencyKey = write.Idempotency.KeyOf(options.Idempotent),
-            IsRepeat = write.RepeatsAfter is null ? MarkOfFirst(method, target, write) : true,
+            IsRepeat = write.RepeatsAfter is null ? FirstAttemptFlag(method, target, write) : true,
             RepeatsOtherCall = write.RepeatsAfter is not null,
             FirstTriedAt = options.Time.GetTimestamp()
                 - (long)(Math.Clamp(write.RepeatsAfter?.TotalSeconds ?? 0, 0, int.MaxValue)
@@ -98,7 +98,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionKeeper session
     /// Returns false, meaning "first attempt", for a write that may add to a sum in a table without a leader. Returns
     /// null for other writes, and if another call may have used the caller's idempotency key.
     /// </summary>
-    private static bool? MarkOfFirst(HttpMethod method, string target, WriteOptions write) =>
+    private static bool? FirstAttemptFlag(HttpMethod method, string target, WriteOptions write) =>
         !write.Idempotency.MayBeUsed && (method == HttpMethod.Patch || target == "/v1/txn" || write.Resolve is not null)
             ? false
             : null;
@@ -124,7 +124,7 @@ return "true";
 return "false";
 }
 
-    private static (string, string)[] Stated(params ReadOnlySpan<(string Name, string? Value)> headers)
+    private static (string, string)[] NonNullHeaders(params ReadOnlySpan<(string Name, string? Value)> headers)
     {
         (string, string)[] stated = [];
         foreach (var (name, value) in headers)
@@ -160,7 +160,7 @@ return "false";
     }
 
     /// <summary>Deserializes a response body.</summary>
-    /// <param name="answer">The response.</param>
+    /// <param name="response">The response.</param>
     /// <param name="type">The JSON metadata for the type.</param>
     /// <param name="outcome">The write's outcome, for the exception.</param>
     /// <param name="expected">
@@ -168,11 +168,11 @@ return "false";
     /// </param>
     /// <exception cref="RaftClusterException">The body does not have the expected shape.</exception>
     internal static T Body<T>(
-        Attempt.Answered answer, JsonTypeInfo<T> type, Outcome outcome = Outcome.Unspecified, string? expected = null)
+        Attempt.Answered response, JsonTypeInfo<T> type, Outcome outcome = Outcome.Unspecified, string? expected = null)
     {
         try
         {
-            return JsonSerializer.Deserialize(answer.Body, type) ?? throw Malformed(expected ?? "a JSON object", outcome);
+            return JsonSerializer.Deserialize(response.Body, type) ?? throw Malformed(expected ?? "a JSON object", outcome);
         }
         catch (JsonException broken)
         {

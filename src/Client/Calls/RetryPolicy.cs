@@ -40,18 +40,18 @@ internal static class RetryPolicy
         (Attempt.NotSent, _) => Verdict.Retry,
         (Attempt.Lost, CallKind.Write) => Verdict.Unknown,
         (Attempt.Lost, _) => Verdict.Retry,
-        (Attempt.Answered answer, _) when IsAnswer(answer) => Verdict.Done,
-        (Attempt.Answered answer, CallKind.Read) => AfterRead(answer),
+        (Attempt.Answered response, _) when IsResult(response) => Verdict.Done,
+        (Attempt.Answered response, CallKind.Read) => AfterRead(response),
         // A table without a leader stores no idempotency keys, so a retry would be a new write.
         (Attempt.Answered { Problem.Code: "copies-timeout" }, _) => Verdict.Unknown,
         // The write is applied at its home site. A retry with the same key keeps waiting until it has replicated to
         // this site.
         (Attempt.Answered { Problem: { Outcome: Outcome.Applied, Retryable: true } }, CallKind.RepeatableWrite) =>
             Verdict.Retry,
-        (Attempt.Answered answer, CallKind.Write) => AfterWrite(answer),
+        (Attempt.Answered response, CallKind.Write) => AfterWrite(response),
         // Where a plain write's outcome stays unknown, a retry with the idempotency key finds it out.
-        (Attempt.Answered answer, CallKind.RepeatableWrite) =>
-            AfterWrite(answer) is var verdict and not Verdict.Unknown ? verdict : Verdict.Retry,
+        (Attempt.Answered response, CallKind.RepeatableWrite) =>
+            AfterWrite(response) is var verdict and not Verdict.Unknown ? verdict : Verdict.Retry,
         _ => throw new ArgumentOutOfRangeException(nameof(attempt), attempt, null),
     };
 
@@ -61,10 +61,10 @@ internal static class RetryPolicy
         or HttpStatusCode.ServiceUnavailable or HttpStatusCode.GatewayTimeout;
 
     /// <summary>Whether the attempt may have applied the write, or may still do so.</summary>
-    internal static bool LeavesOpen(CallKind kind, Attempt attempt) => kind is not CallKind.Read && attempt switch
+    internal static bool MayHaveApplied(CallKind kind, Attempt attempt) => kind is not CallKind.Read && attempt switch
     {
         Attempt.Lost => true,
-        Attempt.Answered answer => !IsAnswer(answer) && AfterWrite(answer) is Verdict.Unknown,
+        Attempt.Answered response => !IsResult(response) && AfterWrite(response) is Verdict.Unknown,
         _ => false,
     };
 
@@ -74,13 +74,13 @@ internal static class RetryPolicy
     /// the request or its table. Neither does a rejection by a table without a leader, which stores no keys: the retry
     /// may be conflicting with its own first attempt.
     /// </summary>
-    internal static bool Settles(Call call, Attempt.Answered answer) => answer.Headers.Replayed || answer.Problem?.Outcome is Outcome.Applied || answer.Status switch
+    internal static bool Settles(Call call, Attempt.Answered response) => response.Headers.Replayed || response.Problem?.Outcome is Outcome.Applied || response.Status switch
     {
-        _ when answer.Problem?.Outcome is Outcome.Unknown => false,
-        HttpStatusCode.PreconditionFailed => answer.Problem?.Field is not "Raft-Resolve",
+        _ when response.Problem?.Outcome is Outcome.Unknown => false,
+        HttpStatusCode.PreconditionFailed => response.Problem?.Field is not "Raft-Resolve",
         // The state machine returns these codes only after it has checked the key.
-        HttpStatusCode.Conflict => answer.Problem?.Code is "conflict" or "lease-full" or HeldCode or "out-of-step",
-        HttpStatusCode.NotFound => answer.Problem?.Code switch
+        HttpStatusCode.Conflict => response.Problem?.Code is "conflict" or "lease-full" or HeldCode or "out-of-step",
+        HttpStatusCode.NotFound => response.Problem?.Code switch
         {
             "absent" or "lease-absent" => true,
             // The table may be gone since the first attempt, unless it is what this write removes.
@@ -90,28 +90,28 @@ internal static class RetryPolicy
         var status => (int)status is >= 200 and < 300,
     };
 
-    private static bool IsAnswer(Attempt.Answered answer) =>
-        (int)answer.Status is >= 200 and < 300
-        || answer.Status is HttpStatusCode.NotModified
+    private static bool IsResult(Attempt.Answered response) =>
+        (int)response.Status is >= 200 and < 300
+        || response.Status is HttpStatusCode.NotModified
         // A missing row is a valid result. An unknown path is a client bug or an older node.
-        || (answer.Status is HttpStatusCode.NotFound && answer.Problem?.Code is not "no-such-resource")
-        || (answer.Status is HttpStatusCode.PreconditionFailed && answer.Problem?.Code is not FencedCode);
+        || (response.Status is HttpStatusCode.NotFound && response.Problem?.Code is not "no-such-resource")
+        || (response.Status is HttpStatusCode.PreconditionFailed && response.Problem?.Code is not FencedCode);
 
-    private static Verdict AfterRead(Attempt.Answered answer) =>
-        answer.Failure.Retryable || IsUnavailable(answer.Status) || answer.Status is HttpStatusCode.InternalServerError
+    private static Verdict AfterRead(Attempt.Answered response) =>
+        response.Failure.Retryable || IsUnavailable(response.Status) || response.Status is HttpStatusCode.InternalServerError
             ? Verdict.Retry
             : Verdict.Fail;
 
-    private static Verdict AfterWrite(Attempt.Answered answer) => answer.Failure.Outcome switch
+    private static Verdict AfterWrite(Attempt.Answered response) => response.Failure.Outcome switch
     {
         Outcome.Unknown => Verdict.Unknown,
         Outcome.Applied => Verdict.Fail,
         // The caller of a lock chooses its own wait, so don't retry "held". A full disk may clear, but not within a
         // call's timeout.
-        Outcome.NotApplied => answer.Failure is { Retryable: true, Code: not (HeldCode or DiskFullCode) } ? Verdict.Retry : Verdict.Fail,
+        Outcome.NotApplied => response.Failure is { Retryable: true, Code: not (HeldCode or DiskFullCode) } ? Verdict.Retry : Verdict.Fail,
         // The response states no outcome. A 4xx certainly did not apply the write, but a 5xx may have.
-        _ when answer.Status is HttpStatusCode.TooManyRequests => Verdict.Retry,
-        _ when (int)answer.Status < 500 => Verdict.Fail,
+        _ when response.Status is HttpStatusCode.TooManyRequests => Verdict.Retry,
+        _ when (int)response.Status < 500 => Verdict.Fail,
         _ => Verdict.Unknown,
     };
 }

@@ -15,27 +15,27 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
     {
         options ??= ReadOptions.Default;
         var target = $"{path}/{KeyPath.Encode(key, _isOpaque)}" + (options.Revision is { } at ? $"?rev={Text(at)}" : "");
-        var answer = await dispatcher.SendAsync(requests.Read($"{name}.get", target, options), cancellation);
-        if (IsAbsent(answer))
+        var response = await dispatcher.SendAsync(requests.Read($"{name}.get", target, options), cancellation);
+        if (IsAbsent(response))
         {
-            return new GetResult(null, answer.Headers.Source) { Context = answer.Headers.Context };
+            return new GetResult(null, response.Headers.Source) { Context = response.Headers.Context };
         }
 
         var row = new Row(
             key,
-            answer.Body,
-            answer.Headers.ContentType,
-            answer.Headers.ETag ?? throw Requests.Malformed("an ETag"),
-            answer.Headers.Version ?? throw Requests.Malformed("Raft-Version"),
+            response.Body,
+            response.Headers.ContentType,
+            response.Headers.ETag ?? throw Requests.Malformed("an ETag"),
+            response.Headers.Version ?? throw Requests.Malformed("Raft-Version"),
             Created: null)
         {
-            Lease = answer.Headers.Lease,
-            TimeLeft = answer.Headers.TimeLeft,
+            Lease = response.Headers.Lease,
+            TimeLeft = response.Headers.TimeLeft,
         };
         return new GetResult(
-            row with { Context = answer.Headers.Context, Conflicts = answer.Headers.Conflicts }, answer.Headers.Source)
+            row with { Context = response.Headers.Context, Conflicts = response.Headers.Conflicts }, response.Headers.Source)
         {
-            Context = answer.Headers.Context,
+            Context = response.Headers.Context,
         };
     }
 
@@ -58,14 +58,14 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         }
 
         var call = requests.Write($"{name}.put", HttpMethod.Put, target, value, options);
-        if (MayShare(options) && value.Length <= Gatherer.LongestValue)
+        if (CanBatch(options) && value.Length <= WriteBatcher.MaxValueLength)
         {
-            call = call with { Item = new GatheredWrite("put", key, value, call.ContentType) };
+            call = call with { BatchItem = new GatheredWrite("put", key, value, call.ContentType) };
         }
 
-        var answer = await dispatcher.SendAsync(call, cancellation);
-        ThrowIfRefused(answer, key, options);
-        return Written(answer);
+        var response = await dispatcher.SendAsync(call, cancellation);
+        ThrowIfRejected(response, key, options);
+        return Written(response);
     }
 
     internal async Task<PutResult> PatchAsync(
@@ -74,31 +74,31 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         options = (options ?? WriteOptions.Default) with { ContentType = "application/merge-patch+json" };
         var target = $"{path}/{KeyPath.Encode(key, _isOpaque)}{TtlQuery(options.TimeToLive)}";
         var call = requests.Write(
-            $"{name}.patch", HttpMethod.Patch, target, patch, WithoutLife(options with { TimeToLive = null }));
-        var answer = await dispatcher.SendAsync(call, cancellation);
-        ThrowIfRefused(answer, key, options);
-        if (!IsAbsent(answer))
+            $"{name}.patch", HttpMethod.Patch, target, patch, RequireNoExpiry(options with { TimeToLive = null }));
+        var response = await dispatcher.SendAsync(call, cancellation);
+        ThrowIfRejected(response, key, options);
+        if (!IsAbsent(response))
         {
-            return Written(answer);
+            return Written(response);
         }
 
-        return requests.ThrowsOnRefusal(options)
+        return requests.ThrowsOnRejection(options)
             ? throw new WriteRefusedException($"There is no row '{key}' to patch.", currentRevision: null)
-            : new PutResult.NotFound { Replayed = answer.Headers.Replayed };
+            : new PutResult.NotFound { Replayed = response.Headers.Replayed };
     }
 
     internal async Task<InsertResult> InsertAsync(ReadOnlyMemory<byte> value, WriteOptions? options, CancellationToken cancellation)
     {
         options ??= WriteOptions.Default;
-        var call = requests.Write($"{name}.insert", HttpMethod.Post, path, value, WithoutLife(options));
-        var answer = await dispatcher.SendAsync(call, cancellation);
-        if (answer.Status is HttpStatusCode.NotFound)
+        var call = requests.Write($"{name}.insert", HttpMethod.Post, path, value, RequireNoExpiry(options));
+        var response = await dispatcher.SendAsync(call, cancellation);
+        if (response.Status is HttpStatusCode.NotFound)
         {
-            throw new RaftClusterException(answer.Failure with { Outcome = Outcome.NotApplied }, endpoint: null);
+            throw new RaftClusterException(response.Failure with { Outcome = Outcome.NotApplied }, endpoint: null);
         }
 
-        var body = Requests.Body(answer, ClientJson.Default.InsertBody, Outcome.Applied);
-        return new InsertResult(body.Key, body.Revision, body.Version) { Replayed = answer.Headers.Replayed, Copies = answer.Headers.Copies };
+        var body = Requests.Body(response, ClientJson.Default.InsertBody, Outcome.Applied);
+        return new InsertResult(body.Key, body.Revision, body.Version) { Replayed = response.Headers.Replayed, Copies = response.Headers.Copies };
     }
 
     internal Task<DeleteResult> DeleteAsync(string key, WriteOptions? options, CancellationToken cancellation) =>
@@ -124,10 +124,10 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
             try
             {
                 (page, var bytes) = await ReadPageAsync(
-                    query with { PageSize = sizes.Next, Limit = query.Limit is null ? null : left }, after, options, sizes.Longest, cancellation);
-                sizes.Took(page.Rows.Count, bytes);
+                    query with { PageSize = sizes.Next, Limit = query.Limit is null ? null : left }, after, options, sizes.Max, cancellation);
+                sizes.RecordPage(page.Rows.Count, bytes);
             }
-            catch (AnswerTooLongException)
+            catch (ResponseTooLongException)
             {
                 sizes.WasTooLong();
                 continue;
@@ -152,18 +152,18 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
 
     internal async Task<RangePage> ListPageAsync(
         RangeQuery query, string? after, ReadOptions? options, CancellationToken cancellation) =>
-        (await ReadPageAsync(query, after, options, longest: null, cancellation)).Page;
+        (await ReadPageAsync(query, after, options, max: null, cancellation)).Page;
 
     private async Task<(RangePage Page, int Bytes)> ReadPageAsync(
-        RangeQuery query, string? after, ReadOptions? options, int? longest, CancellationToken cancellation)
+        RangeQuery query, string? after, ReadOptions? options, int? max, CancellationToken cancellation)
     {
         ArgumentNullException.ThrowIfNull(query);
         options ??= ReadOptions.Default;
         var target = RangeTarget.Page(path, query, after, options.Revision);
-        var answer = await dispatcher.SendAsync(requests.Read($"{name}.list", target, options) with { LongestAnswer = longest }, cancellation);
-        var body = ListBody(answer);
+        var response = await dispatcher.SendAsync(requests.Read($"{name}.list", target, options) with { MaxResponse = max }, cancellation);
+        var body = ListBody(response);
         var rows = Array.ConvertAll(body.Items ?? [], item => item.ToRow());
-        return (new RangePage(body.Revision, rows, body.Next, answer.Headers.Source), answer.Body.Length);
+        return (new RangePage(body.Revision, rows, body.Next, response.Headers.Source), response.Body.Length);
     }
 
     internal async Task<long> CountAsync(RangeQuery query, ReadOptions? options, CancellationToken cancellation)
@@ -171,36 +171,36 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         ArgumentNullException.ThrowIfNull(query);
         options ??= ReadOptions.Default;
         var target = RangeTarget.Count(path, query, options.Revision);
-        var answer = await dispatcher.SendAsync(requests.Read($"{name}.count", target, options), cancellation);
-        return ListBody(answer).Count ?? throw Requests.Malformed("a count");
+        var response = await dispatcher.SendAsync(requests.Read($"{name}.count", target, options), cancellation);
+        return ListBody(response).Count ?? throw Requests.Malformed("a count");
     }
 
     private async Task<DeleteResult> DeleteTargetAsync(string target, string? key, WriteOptions? options, CancellationToken cancellation)
     {
-        options = WithoutLife(options ?? WriteOptions.Default);
+        options = RequireNoExpiry(options ?? WriteOptions.Default);
         var call = requests.Write($"{name}.delete", HttpMethod.Delete, target, default, options);
-        if (key is not null && MayShare(options))
+        if (key is not null && CanBatch(options))
         {
-            call = call with { Item = new GatheredWrite("delete", key, default, ContentType: null) };
+            call = call with { BatchItem = new GatheredWrite("delete", key, default, ContentType: null) };
         }
 
-        var answer = await dispatcher.SendAsync(call, cancellation);
-        ThrowIfRefused(answer, key, options);
-        var replayed = answer.Headers.Replayed;
-        if (IsAbsent(answer))
+        var response = await dispatcher.SendAsync(call, cancellation);
+        ThrowIfRejected(response, key, options);
+        var replayed = response.Headers.Replayed;
+        if (IsAbsent(response))
         {
             return new DeleteResult.NotFound { Replayed = replayed };
         }
 
-        switch (answer.Status)
+        switch (response.Status)
         {
-            case HttpStatusCode.Accepted when answer.Headers.Copies is null:
+            case HttpStatusCode.Accepted when response.Headers.Copies is null:
                 return new DeleteResult.Accepted { Replayed = replayed };
             case HttpStatusCode.PreconditionFailed:
-                return new DeleteResult.Refused(answer.Headers.ETag) { Replayed = replayed };
+                return new DeleteResult.Refused(response.Headers.ETag) { Replayed = replayed };
             default:
-                var body = Requests.Body(answer, ClientJson.Default.DeleteBody, Outcome.Applied);
-                return new DeleteResult.Deleted(body.Revision, body.Count) { Replayed = replayed, Copies = answer.Headers.Copies };
+                var body = Requests.Body(response, ClientJson.Default.DeleteBody, Outcome.Applied);
+                return new DeleteResult.Deleted(body.Revision, body.Count) { Replayed = replayed, Copies = response.Headers.Copies };
         }
     }
 
@@ -208,42 +208,42 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
     /// Whether a single-row write may be batched. A write with a caller-supplied idempotency key may not: a client that
     /// does not batch may retry it, and the request must then be identical.
     /// </summary>
-    private bool MayShare(WriteOptions options) => dispatcher.Options.GatherWrites && name == "kv" && options is
+    private bool CanBatch(WriteOptions options) => dispatcher.Options.GatherWrites && name == "kv" && options is
     {
         Durability: Durability.Quorum, TimeToLive: null, Lease: null, Fences.IsDefaultOrEmpty: true, W: null, Sloppy: null, Resolve: null,
         IsImport: false,
     } && options.When == Precondition.None && !options.Idempotency.IsGiven;
 
-    private void ThrowIfRefused(Attempt.Answered answer, string? key, WriteOptions options)
+    private void ThrowIfRejected(Attempt.Answered response, string? key, WriteOptions options)
     {
-        if (answer.Status is HttpStatusCode.PreconditionFailed && requests.ThrowsOnRefusal(options))
+        if (response.Status is HttpStatusCode.PreconditionFailed && requests.ThrowsOnRejection(options))
         {
             throw new WriteRefusedException(
-                $"The precondition ({options.When}) does not hold of the row '{key}'.", answer.Headers.ETag);
+                $"The precondition ({options.When}) does not hold of the row '{key}'.", response.Headers.ETag);
         }
     }
 
-    private static PutResult Written(Attempt.Answered answer)
+    private static PutResult Written(Attempt.Answered response)
     {
-        var replayed = answer.Headers.Replayed;
-        switch (answer.Status)
+        var replayed = response.Headers.Replayed;
+        switch (response.Status)
         {
-            case HttpStatusCode.Accepted when answer.Headers.Copies is null:
+            case HttpStatusCode.Accepted when response.Headers.Copies is null:
                 return new PutResult.Accepted { Replayed = replayed };
             case HttpStatusCode.PreconditionFailed:
-                return new PutResult.Refused(answer.Headers.ETag) { Replayed = replayed };
+                return new PutResult.Refused(response.Headers.ETag) { Replayed = replayed };
             case HttpStatusCode.NotFound:
                 // A put creates its row, so the missing thing is the table or the lease.
-                throw new RaftClusterException(answer.Failure with { Outcome = Outcome.NotApplied }, endpoint: null);
+                throw new RaftClusterException(response.Failure with { Outcome = Outcome.NotApplied }, endpoint: null);
             default:
-                var body = Requests.Body(answer, ClientJson.Default.PutBody, Outcome.Applied);
-                var isNew = answer.Status is HttpStatusCode.Created || (answer.Status is HttpStatusCode.Accepted && body.Version == 1);
+                var body = Requests.Body(response, ClientJson.Default.PutBody, Outcome.Applied);
+                var isNew = response.Status is HttpStatusCode.Created || (response.Status is HttpStatusCode.Accepted && body.Version == 1);
                 return new PutResult.Written(body.Revision, body.Version, isNew)
                 {
                     Replayed = replayed,
-                    Copies = answer.Headers.Copies,
-                    Context = answer.Headers.Context,
-                    Conflicts = answer.Headers.Conflicts,
+                    Copies = response.Headers.Copies,
+                    Context = response.Headers.Context,
+                    Conflicts = response.Headers.Conflicts,
                     Sums = body.Sums,
                     CreatedRevision = body.Created,
                 };
@@ -252,19 +252,19 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
 
     /// <summary>Whether there is no such row.</summary>
     /// <exception cref="RaftClusterException">The table does not exist.</exception>
-    private static bool IsAbsent(Attempt.Answered answer) => answer switch
+    private static bool IsAbsent(Attempt.Answered response) => response switch
     {
         { Status: not HttpStatusCode.NotFound } => false,
-        { Problem.Code: "table-absent" } => throw new RaftClusterException(answer.Failure with { Outcome = Outcome.NotApplied }, endpoint: null),
+        { Problem.Code: "table-absent" } => throw new RaftClusterException(response.Failure with { Outcome = Outcome.NotApplied }, endpoint: null),
         _ => true,
     };
 
     /// <summary>An empty listing is a 200, so a 404 means that the table does not exist.</summary>
-    private static RangeBody ListBody(Attempt.Answered answer) => answer.Status is HttpStatusCode.NotFound
-        ? throw new RaftClusterException(answer.Failure, endpoint: null)
-        : Requests.Body(answer, ClientJson.Default.RangeBody);
+    private static RangeBody ListBody(Attempt.Answered response) => response.Status is HttpStatusCode.NotFound
+        ? throw new RaftClusterException(response.Failure, endpoint: null)
+        : Requests.Body(response, ClientJson.Default.RangeBody);
 
-    private static WriteOptions WithoutLife(WriteOptions options) => options is { TimeToLive: null, Lease: null }
+    private static WriteOptions RequireNoExpiry(WriteOptions options) => options is { TimeToLive: null, Lease: null }
         ? options
         : throw new ArgumentException("Only a put gives a row a time to live or a lease.", nameof(options));
 

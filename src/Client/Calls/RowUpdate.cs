@@ -12,7 +12,7 @@ namespace RaftCluster.Client;
 internal static class RowUpdate
 {
     private static readonly TimeSpan _firstPause = TimeSpan.FromMilliseconds(2);
-    private static readonly TimeSpan _longestPause = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan _maxPause = TimeSpan.FromMilliseconds(250);
 
     internal static async Task<Row> RunAsync(
         Func<string, ReadOptions?, CancellationToken, Task<GetResult>> get,
@@ -58,7 +58,7 @@ internal static class RowUpdate
                 // The row's lease ended after the read, which deleted the row. Read again.
             }
 
-            var pause = Backoff.Of(pauses, _firstPause, _longestPause, Random.Shared.NextDouble());
+            var pause = Backoff.Of(pauses, _firstPause, _maxPause, Random.Shared.NextDouble());
             await Task.Delay(pause, cancellationToken);
         }
     }

@@ -13,7 +13,7 @@ namespace RaftCluster.Client;
 public sealed class ConflictClient
 {
     /// <summary>The maximum number of rows in a page.</summary>
-    private const int MostRows = 1000;
+    private const int MaxRows = 1000;
 
     private readonly Dispatcher _dispatcher;
     private readonly Requests _requests;
@@ -59,11 +59,11 @@ _requests = requests;
             var target = $"/v1/conflicts?table={Uri.EscapeDataString(table)}"
                 + (prefix.Length == 0 ? "" : $"&prefix={Uri.EscapeDataString(prefix)}")
                 + (next.Length == 0 ? "" : $"&start={Uri.EscapeDataString(next)}")
-                + (left < MostRows ? string.Create(CultureInfo.InvariantCulture, $"&limit={left}") : "");
-            var answer = await _dispatcher.SendAsync(_requests.Read("conflict.list", target, ReadOptions.Default), cancellation);
-            var page = answer.Status is HttpStatusCode.NotFound
-                ? throw new RaftClusterException(answer.Failure, endpoint: null)
-                : Requests.Body(answer, ClientJson.Default.ConflictsBody);
+                + (left < MaxRows ? string.Create(CultureInfo.InvariantCulture, $"&limit={left}") : "");
+            var response = await _dispatcher.SendAsync(_requests.Read("conflict.list", target, ReadOptions.Default), cancellation);
+            var page = response.Status is HttpStatusCode.NotFound
+                ? throw new RaftClusterException(response.Failure, endpoint: null)
+                : Requests.Body(response, ClientJson.Default.ConflictsBody);
             foreach (var found in page.Items ?? throw Requests.Malformed("a list of conflicts"))
             {
                 yield return found;
@@ -83,14 +83,14 @@ _requests = requests;
     /// <param name="cancellation">Cancels the call.</param>
     public async Task<RowConflict?> GetAsync(string table, string key, CancellationToken cancellation = default)
     {
-        var answer = await _dispatcher.SendAsync(
+        var response = await _dispatcher.SendAsync(
             _requests.Read("conflict.get", $"{PathOf(table, key)}?conflicts=true", ReadOptions.Default), cancellation);
-        if (answer.Status is HttpStatusCode.NotFound)
+        if (response.Status is HttpStatusCode.NotFound)
         {
-            return answer.Problem is { Code: "table-absent" } ? throw new RaftClusterException(answer.Failure, endpoint: null) : null;
+            return response.Problem is { Code: "table-absent" } ? throw new RaftClusterException(response.Failure, endpoint: null) : null;
         }
 
-        var body = Requests.Body(answer, ClientJson.Default.VersionsBody);
+        var body = Requests.Body(response, ClientJson.Default.VersionsBody);
         return new RowConflict(key, body.Context ?? throw Requests.Malformed("a context"), body.Versions ?? throw Requests.Malformed("versions"));
     }
 
@@ -110,15 +110,15 @@ _requests = requests;
         ArgumentNullException.ThrowIfNull(read);
         var write = WriteOptions.Default with { ContentType = value is null ? null : "application/json" };
         var target = PathOf(table, read.Key);
-        target += value is { } row ? await KeptExpiryAsync(table, read.Key, row, cancellation) : "";
+        target += value is { } row ? await ExpiryQueryAsync(table, read.Key, row, cancellation) : "";
         var call = _requests.Write(
             "conflict.resolve", value is null ? HttpMethod.Delete : HttpMethod.Put, target, value ?? default, write);
         // A last-write-wins table has no context to send.
         call = read.Context.Length == 0 ? call : call with { Headers = [.. call.Headers, ("Raft-Resolve", read.Context)] };
-        var answer = await _dispatcher.SendAsync(call, cancellation);
-        if (answer.Status is HttpStatusCode.NotFound && value is not null)
+        var response = await _dispatcher.SendAsync(call, cancellation);
+        if (response.Status is HttpStatusCode.NotFound && value is not null)
         {
-            throw new RaftClusterException(answer.Failure with { Outcome = Outcome.NotApplied }, endpoint: null);
+            throw new RaftClusterException(response.Failure with { Outcome = Outcome.NotApplied }, endpoint: null);
         }
     }
 
@@ -160,7 +160,7 @@ _requests = requests;
     /// <summary>
     /// Returns the query string that preserves the row's expiry. For a shared table the node does that itself.
     /// </summary>
-    private async Task<string> KeptExpiryAsync(
+    private async Task<string> ExpiryQueryAsync(
         string table, string key, ReadOnlyMemory<byte> value, CancellationToken cancellation)
     {
         // Read again, because time has passed while the caller chose a value.

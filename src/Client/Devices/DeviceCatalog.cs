@@ -67,13 +67,13 @@ public sealed class DeviceCatalog
     {
         var target = $"/v1/devices/{KeyPath.Encode(key)}";
         var call = _requests.Write("device.forget", HttpMethod.Delete, target, default, WriteOptions.Default);
-        var answer = await _dispatcher.SendAsync(call, cancellation);
-        if (answer.Status is HttpStatusCode.NotFound && answer.Failure.Code != "absent")
+        var response = await _dispatcher.SendAsync(call, cancellation);
+        if (response.Status is HttpStatusCode.NotFound && response.Failure.Code != "absent")
         {
-            throw new RaftClusterException(answer.Failure, endpoint: null);
+            throw new RaftClusterException(response.Failure, endpoint: null);
         }
 
-        return answer.Status is not HttpStatusCode.NotFound;
+        return response.Status is not HttpStatusCode.NotFound;
     }
 
     private static List<DeviceInfo> Read(ReadOnlyMemory<byte> page)

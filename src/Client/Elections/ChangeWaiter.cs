@@ -8,7 +8,7 @@ namespace RaftCluster.Client;
 /// </summary>
 internal sealed class ChangeWaiter(Dispatcher dispatcher, Requests requests)
 {
-    private static readonly TimeSpan _longest = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan _maxDuration = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan _pause = TimeSpan.FromSeconds(1);
 
     /// <summary>
@@ -19,14 +19,14 @@ internal sealed class ChangeWaiter(Dispatcher dispatcher, Requests requests)
     {
         var target = string.Create(
             CultureInfo.InvariantCulture,
-            $"/v1/changes?from={from}&table={Uri.EscapeDataString(table)}&prefix={Uri.EscapeDataString(prefix)}&wait={WireNames.Of(_longest)}");
+            $"/v1/changes?from={from}&table={Uri.EscapeDataString(table)}&prefix={Uri.EscapeDataString(prefix)}&wait={WireNames.Of(_maxDuration)}");
         var call = requests.Read("changes.wait", target, ReadOptions.Default) with
         {
             Headers = [("Accept", "application/json")],
-            StatesWait = false,
+            SendsWaitHeader = false,
             PrefersLeader = false,
             AdvancesSession = false,
-            Patience = _longest + requests.Patience,
+            Timeout = _maxDuration + requests.Timeout,
         };
         try
         {

@@ -96,7 +96,7 @@ _changes = changes;
         ElectedLeader? last = null;
         for (var first = true; ; first = false)
         {
-            var (row, source) = await PatientlyAsync(() => _kv.GetAsync(key, options, cancellation), cancellation);
+            var (row, source) = await RetryWhileUnavailableAsync(() => _kv.GetAsync(key, options, cancellation), cancellation);
             var leader = Leader(row);
             if (first || leader != last)
             {
@@ -108,7 +108,7 @@ _changes = changes;
         }
     }
 
-    private async Task<GetResult> PatientlyAsync(Func<Task<GetResult>> read, CancellationToken cancellation)
+    private async Task<GetResult> RetryWhileUnavailableAsync(Func<Task<GetResult>> read, CancellationToken cancellation)
     {
         while (true)
         {

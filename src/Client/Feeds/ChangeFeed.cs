@@ -52,11 +52,11 @@ _query = query;
     public virtual async IAsyncEnumerator<ChangeEvent> GetAsyncEnumerator(CancellationToken cancellationToken = default)
     {
         var outage = new FeedOutage(_dispatcher, _query.Patience);
-        var hasBegun = false;
+        var hasStarted = false;
         while (true)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            var endpoint = _dispatcher.Book.Choose(prefersLeader: false);
+            var endpoint = _dispatcher.Selector.Choose(prefersLeader: false);
             var (feed, failed) = await FeedConnection.OpenAsync(
                 _dispatcher, endpoint, _query.Target(Next ?? _query.From), _history, cancellationToken);
             if (feed is not null)
@@ -65,7 +65,7 @@ _query = query;
                 {
                     // Pin the feed to this history, because in another one the same revisions hold different changes.
                     _history = feed.Session ?? _history;
-hasBegun = true;
+hasStarted = true;
                     var isFirst = true;
                     while (true)
                     {
@@ -75,13 +75,13 @@ hasBegun = true;
                             break;
                         }
 
-                        outage.IsOver();
-                        if (line is FeedLine.Event { Change: var change } && Take(change))
+                        outage.Reset();
+                        if (line is FeedLine.Event { Change: var change } && TryAccept(change))
                         {
                             yield return change with { BeginsSnapshot = isFirst && change.IsSnapshot };
                             isFirst = false;
                         }
-                        else if (Ends(line, endpoint))
+                        else if (HandleControlLine(line, endpoint))
                         {
                             failed = null;
                             break;
@@ -94,21 +94,21 @@ hasBegun = true;
                 }
             }
 
-            if (_dispatcher.BeginsSession(_history, failed) && Next is null && !hasBegun)
+            if (_dispatcher.TryResetSession(_history, failed) && Next is null && !hasStarted)
             {
                 // Nothing from the old history was requested or delivered, so it is safe to switch.
                 _history = _dispatcher.SessionToken;
-hasBegun = true;
+hasStarted = true;
             }
             else if (failed is not null)
             {
-                await outage.GoesOnAsync(endpoint, failed, cancellationToken);
+                await outage.HandleFailureAsync(endpoint, failed, cancellationToken);
             }
         }
     }
 
     /// <summary>Whether to deliver an event. Advances the cursor past a delivered transaction.</summary>
-    private bool Take(ChangeEvent change)
+    private bool TryAccept(ChangeEvent change)
     {
         if (change.IsSnapshot)
         {
@@ -126,7 +126,7 @@ hasBegun = true;
 
     /// <summary>Handles a line that is not an event.</summary>
     /// <returns>Whether this node's feed has ended, so that the next connection should be opened at once.</returns>
-    private bool Ends(FeedLine line, Uri endpoint)
+    private bool HandleControlLine(FeedLine line, Uri endpoint)
     {
         switch (line)
         {
@@ -137,7 +137,7 @@ hasBegun = true;
                 Advance(closed.Next);
                 if (closed.Reason != "slow")
                 {
-                    _dispatcher.Book.Avoid(endpoint);
+                    _dispatcher.Selector.Avoid(endpoint);
                 }
 
                 return true;

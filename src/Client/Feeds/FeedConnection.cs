@@ -11,7 +11,7 @@ internal sealed class FeedConnection : IDisposable
     /// A node sends a line at least every 10 s, so a connection that is idle for much longer is dead.
     /// </summary>
     private static readonly AttemptLimits _limits =
-        new(TimeSpan.FromSeconds(30), Patiences.Endless, LeavesSilentNode: true);
+        new(TimeSpan.FromSeconds(30), Timeouts.Endless, AbandonsSilentNode: true);
 
     private readonly HttpResponseMessage _response;
     private readonly Stream _body;
@@ -57,7 +57,7 @@ internal sealed class FeedConnection : IDisposable
             response = await dispatcher.Http.SendAsync(request, timer.Token);
             if (response.StatusCode != HttpStatusCode.OK)
             {
-                return (null, await AnswerReader.ReadAsync(response, dispatcher.Time, timer, null, timer.Token));
+                return (null, await ResponseReader.ReadAsync(response, dispatcher.Time, timer, null, timer.Token));
             }
 
             var body = await response.Content.ReadAsStreamAsync(timer.Token);
@@ -89,7 +89,7 @@ internal sealed class FeedConnection : IDisposable
                     return (FeedLine.Parse(line), null);
                 }
 
-                MakeRoom();
+                EnsureBufferSpace();
                 // Time only the read, not the caller's processing of an event.
                 using var timer = new AttemptTimer(_monitor, _endpoint, _limits, cancellation);
                 var count = await _body.ReadAsync(_buffer.AsMemory(_length), timer.Token);
@@ -129,7 +129,7 @@ internal sealed class FeedConnection : IDisposable
         return line;
     }
 
-    private void MakeRoom()
+    private void EnsureBufferSpace()
     {
         if (_begin > 0)
         {

@@ -5,18 +5,18 @@ namespace RaftCluster.Client;
 /// <summary>
 /// Tracks a period in which no node serves a feed. It backs off between attempts, and throws when the timeout expires.
 /// </summary>
-internal sealed class FeedOutage(Dispatcher dispatcher, TimeSpan? patience)
+internal sealed class FeedOutage(Dispatcher dispatcher, TimeSpan? timeout)
 {
     private readonly RaftClusterOptions _options = dispatcher.Options;
     private Failures _failures = new();
-    private long _begun = dispatcher.Time.GetTimestamp();
+    private long _startedAt = dispatcher.Time.GetTimestamp();
     private int _attempts;
     private int _pauses;
 
     /// <summary>Resets the outage, because a node is serving the feed.</summary>
-    internal void IsOver()
+    internal void Reset()
     {
-        _begun = _options.Time.GetTimestamp();
+        _startedAt = _options.Time.GetTimestamp();
         if (_attempts > 0)
         {
             _failures = new Failures();
@@ -29,23 +29,23 @@ _pauses = 0;
     /// Records a failed attempt and moves on to the next node. Backs off after every endpoint has been tried.
     /// </summary>
     /// <exception cref="RaftClusterException">The failure is permanent, or the timeout has expired.</exception>
-    internal async Task GoesOnAsync(Uri endpoint, Attempt failed, CancellationToken cancellation)
+    internal async Task HandleFailureAsync(Uri endpoint, Attempt failed, CancellationToken cancellation)
     {
-        if (failed is Attempt.Answered refused && RetryPolicy.Decide(CallKind.Read, refused) != Verdict.Retry)
+        if (failed is Attempt.Answered rejected && RetryPolicy.Decide(CallKind.Read, rejected) != Verdict.Retry)
         {
-            throw new RaftClusterException(refused.Failure with { Outcome = Outcome.NotApplied }, endpoint);
+            throw new RaftClusterException(rejected.Failure with { Outcome = Outcome.NotApplied }, endpoint);
         }
 
         _attempts++;
-        _failures.Note(endpoint, failed, leavesOpen: false);
-        dispatcher.Book.Avoid(endpoint);
-        if (_attempts % dispatcher.Book.Endpoints.Length != 0)
+        _failures.Record(endpoint, failed, mayBeApplied: false);
+        dispatcher.Selector.Avoid(endpoint);
+        if (_attempts % dispatcher.Selector.Endpoints.Length != 0)
         {
             return;
         }
 
         var pause = Backoff.Of(_pauses++, _options.FirstBackoff, _options.LongestBackoff, _options.Jitter.NextDouble());
-        if (patience is { } longest && _options.Time.GetElapsedTime(_begun) + pause >= Patiences.Of(longest))
+        if (timeout is { } longest && _options.Time.GetElapsedTime(_startedAt) + pause >= Timeouts.Of(longest))
         {
             throw _failures.AsException();
         }

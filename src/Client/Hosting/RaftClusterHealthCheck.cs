@@ -8,26 +8,26 @@ internal sealed class RaftClusterHealthCheck(RaftClusterClient client) : IHealth
     /// <summary>
     /// The default timeout. Kubernetes waits one second for a probe, and the result must arrive before that.
     /// </summary>
-    private static readonly TimeSpan _usual = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _defaultTimeout = TimeSpan.FromSeconds(1);
 
     public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(context);
-        var patience = (context.Registration.Timeout is { Ticks: > 0 } stated ? stated : _usual) * 0.75;
+        var timeout = (context.Registration.Timeout is { Ticks: > 0 } stated ? stated : _defaultTimeout) * 0.75;
         // Run both reads concurrently, so that they share one timeout.
-        using var enough = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         // A silent node would use up the timeout, so try every node after a quarter of it.
-        var later = Task.Delay(patience / 4, client.Options.Time, enough.Token);
-        var copy = AskAsync(Consistency.Local, patience, later, enough.Token);
-        var (served, failed) = await AskAsync(Consistency.Linearizable, patience, later, cancellationToken);
+        var later = Task.Delay(timeout / 4, client.Options.Time, stop.Token);
+        var localRead = HedgedReadAsync(Consistency.Local, timeout, later, stop.Token);
+        var (served, failed) = await HedgedReadAsync(Consistency.Linearizable, timeout, later, cancellationToken);
         if (served is not null)
         {
-            await enough.CancelAsync();
+            await stop.CancelAsync();
             return HealthCheckResult.Healthy("A majority serves.", Data(served));
         }
 
         // A token that may read no rows still sees a node's view of the cluster.
-        return (await copy).Served is { } alone && failed is not RaftClusterException { Code: "forbidden" }
+        return (await localRead).Served is { } alone && failed is not RaftClusterException { Code: "forbidden" }
             ? HealthCheckResult.Degraded($"Only a node's replica can be read: {failed!.Message}", failed, Data(alone))
             : new HealthCheckResult(context.Registration.FailureStatus, failed!.Message, failed);
     }
@@ -36,23 +36,23 @@ internal sealed class RaftClusterHealthCheck(RaftClusterClient client) : IHealth
     /// Reads in the normal way and, once <paramref name="later"/> completes, also at every endpoint. Returns the first
     /// success.
     /// </summary>
-    private async Task<(Source? Served, Exception? Failed)> AskAsync(
-        Consistency consistency, TimeSpan patience, Task later, CancellationToken cancellation)
+    private async Task<(Source? Served, Exception? Failed)> HedgedReadAsync(
+        Consistency consistency, TimeSpan timeout, Task later, CancellationToken cancellation)
     {
-        var options = new ReadOptions { Consistency = consistency, Patience = patience };
-        using var enough = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        var usual = TryAsync(options, enough.Token);
+        var options = new ReadOptions { Consistency = consistency, Patience = timeout };
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        var usual = TryAsync(options, stop.Token);
         var others = client.Options.Endpoints.Length == 1
             ? []
             : client.Options.Endpoints.Select(
-                endpoint => AskLaterAsync(endpoint, options, later, enough.Token)).ToList();
+                endpoint => DelayedReadAsync(endpoint, options, later, stop.Token)).ToList();
         try
         {
             await foreach (var asked in Task.WhenEach([usual, .. others]))
             {
-                if (await asked is { Served: not null } answer)
+                if (await asked is { Served: not null } response)
                 {
-                    return answer;
+                    return response;
                 }
             }
 
@@ -60,7 +60,7 @@ internal sealed class RaftClusterHealthCheck(RaftClusterClient client) : IHealth
         }
         finally
         {
-            await enough.CancelAsync();
+            await stop.CancelAsync();
         }
     }
 
@@ -77,7 +77,7 @@ internal sealed class RaftClusterHealthCheck(RaftClusterClient client) : IHealth
         }
     }
 
-    private async Task<(Source? Served, Exception? Failed)> AskLaterAsync(
+    private async Task<(Source? Served, Exception? Failed)> DelayedReadAsync(
         Uri endpoint, ReadOptions options, Task later, CancellationToken cancellation)
     {
         await later.WaitAsync(cancellation);

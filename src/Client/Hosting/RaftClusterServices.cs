@@ -33,7 +33,7 @@ public static partial class RaftClusterServices
         this IServiceCollection services, Action<RaftClusterSettings>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(services);
-        services.TryAddSingleton(provider => Make(provider, Options.Options.DefaultName));
+        services.TryAddSingleton(provider => CreateClient(provider, Options.Options.DefaultName));
         return AddSettings(services, Options.Options.DefaultName, configure);
     }
 
@@ -51,7 +51,7 @@ public static partial class RaftClusterServices
     {
         ArgumentNullException.ThrowIfNull(services);
         ArgumentException.ThrowIfNullOrEmpty(name);
-        services.TryAddKeyedSingleton(name, (provider, key) => Make(provider, (string)key!));
+        services.TryAddKeyedSingleton(name, (provider, key) => CreateClient(provider, (string)key!));
         return AddSettings(services, name, configure);
     }
 
@@ -97,13 +97,13 @@ public static partial class RaftClusterServices
             timeout));
     }
 
-    private static RaftClusterClient Make(IServiceProvider provider, string name)
+    private static RaftClusterClient CreateClient(IServiceProvider provider, string name)
     {
         var monitor = provider.GetRequiredService<IOptionsMonitor<RaftClusterSettings>>();
         var settings = monitor.Get(name);
         if (provider.GetService<ILoggerFactory>()?.CreateLogger<RaftClusterClient>() is { } log)
         {
-            foreach (var doubt in SettingsTimes.Doubtful(settings).Concat(SettingsEndpoints.Doubtful(settings)))
+            foreach (var doubt in SettingsTimes.Warnings(settings).Concat(SettingsEndpoints.Warnings(settings)))
             {
                 LogDoubtful(log, doubt);
             }
@@ -115,10 +115,10 @@ public static partial class RaftClusterServices
             MeterFactory = provider.GetService<IMeterFactory>(),
         };
         return new RaftClusterClient(options is { TokenProvider: null, TokenFile: null }
-            ? options with { TokenProvider = _ => ValueTask.FromResult(Newest()) }
+            ? options with { TokenProvider = _ => ValueTask.FromResult(CurrentToken()) }
             : options);
 
-        string? Newest()
+        string? CurrentToken()
         {
             try
             {

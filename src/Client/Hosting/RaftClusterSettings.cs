@@ -7,7 +7,7 @@ namespace RaftCluster.Client;
 /// <summary>A mutable counterpart of <see cref="RaftClusterOptions"/> that can be bound from configuration.</summary>
 public sealed class RaftClusterSettings
 {
-    private TimeSpan? _patience;
+    private TimeSpan? _timeout;
 
     /// <summary>The base URLs of one or more nodes: <c>http://host:port</c>.</summary>
     public IList<string> Endpoints { get; } = [];
@@ -39,8 +39,8 @@ public sealed class RaftClusterSettings
     /// <inheritdoc cref="RaftClusterOptions.Patience"/>
     public TimeSpan Patience
     {
-        get => _patience ?? TimeSpan.FromSeconds(10);
-        set => _patience = value;
+        get => _timeout ?? TimeSpan.FromSeconds(10);
+        set => _timeout = value;
     }
 
     /// <summary>The timeout of a call, including retries. An alias of <see cref="Patience"/>.</summary>
@@ -94,8 +94,8 @@ public sealed class RaftClusterSettings
 
     /// <summary>Validates these settings and converts them to client options.</summary>
     /// <exception cref="OptionsValidationException">A setting is wrong; the message names it.</exception>
-    public RaftClusterOptions ToOptions() => new SettingsValidation().Validate(null, this).Failures is { } faults
-        ? throw new OptionsValidationException(Options.DefaultName, typeof(RaftClusterSettings), faults)
+    public RaftClusterOptions ToOptions() => new SettingsValidation().Validate(null, this).Failures is { } errors
+        ? throw new OptionsValidationException(Options.DefaultName, typeof(RaftClusterSettings), errors)
         : ToUncheckedOptions();
 
     internal RaftClusterOptions ToUncheckedOptions() => new()
@@ -108,7 +108,7 @@ public sealed class RaftClusterSettings
         CertificateFile = CertificateFile,
         KeyFile = KeyFile,
         Endpoints = Endpoints.Select(endpoint => new Uri(endpoint)).ToImmutableArray(),
-        StatedPatience = _patience is { } stated ? Patiences.Of(stated) : null,
+        SpecifiedTimeout = _timeout is { } stated ? Timeouts.Of(stated) : null,
         SilenceTimeout = SilenceTimeout,
         ConnectTimeout = ConnectTimeout,
         Consistency = Consistency,
@@ -125,10 +125,10 @@ internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
 {
     public ValidateOptionsResult Validate(string? name, RaftClusterSettings options)
     {
-        var faults = new List<string>();
+        var errors = new List<string>();
         if (options.Endpoints.Count == 0)
         {
-            faults.Add($"{nameof(options.Endpoints)} names no node: write http://host:port, in code or as "
+            errors.Add($"{nameof(options.Endpoints)} names no node: write http://host:port, in code or as "
                 + (string.IsNullOrEmpty(name) ? "RaftCluster:Endpoints." : $"ConnectionStrings:{name}."));
         }
 
@@ -136,7 +136,7 @@ internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
         {
             if (!Uri.TryCreate(endpoint, UriKind.Absolute, out var url) || url.Scheme is not ("http" or "https"))
             {
-                faults.Add($"{nameof(options.Endpoints)}: '{endpoint}' is not an endpoint; write http://host:port.");
+                errors.Add($"{nameof(options.Endpoints)}: '{endpoint}' is not an endpoint; write http://host:port.");
             }
         }
 
@@ -154,25 +154,25 @@ internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
         Readable(nameof(options.KeyFile), options.KeyFile, file => file);
         if (options is { KeyFile: not null, CertificateFile: null })
         {
-            faults.Add(
+            errors.Add(
                 $"{nameof(options.KeyFile)} needs {nameof(options.CertificateFile)}, the certificate of that key.");
         }
 
         Positive($"{nameof(options.Timeout)} ({nameof(options.Patience)})", options.Patience);
         Positive(nameof(options.SilenceTimeout), options.SilenceTimeout);
         Positive(nameof(options.ConnectTimeout), options.ConnectTimeout);
-        if (options.ConnectTimeout > SettingsTimes.Longest)
+        if (options.ConnectTimeout > SettingsTimes.MaxDuration)
         {
-            faults.Add($"{nameof(options.ConnectTimeout)} is {SettingsTimes.Say(options.ConnectTimeout)}; it is at most {SettingsTimes.Longest.Days} days.");
+            errors.Add($"{nameof(options.ConnectTimeout)} is {SettingsTimes.Describe(options.ConnectTimeout)}; it is at most {SettingsTimes.MaxDuration.Days} days.");
         }
 
         if (options.Consistency is Consistency.Bounded or < Consistency.Linearizable or > Consistency.Local)
         {
-            faults.Add(
+            errors.Add(
                 $"{nameof(options.Consistency)} is Linearizable, Session or Local, not {options.Consistency}: a bound belongs to each read.");
         }
 
-        return faults.Count == 0 ? ValidateOptionsResult.Success : ValidateOptionsResult.Fail(faults);
+        return errors.Count == 0 ? ValidateOptionsResult.Success : ValidateOptionsResult.Fail(errors);
 
         void Readable(string setting, string? path, Func<string, object> read) => Usable(
             setting,
@@ -187,15 +187,15 @@ internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
             }
             catch (Exception wrong) when (wrong is IOException or UnauthorizedAccessException or ArgumentException)
             {
-                faults.Add($"{setting}: {wrong.Message}");
+                errors.Add($"{setting}: {wrong.Message}");
             }
         }
 
         void Positive(string setting, TimeSpan time)
         {
-            if (Patiences.Of(time) <= TimeSpan.Zero)
+            if (Timeouts.Of(time) <= TimeSpan.Zero)
             {
-                faults.Add($"{setting} is a time above zero, not {time}.");
+                errors.Add($"{setting} is a time above zero, not {time}.");
             }
         }
     }
@@ -205,27 +205,27 @@ internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
 internal static class SettingsTimes
 {
     /// <summary>The maximum duration of a timer.</summary>
-    internal static readonly TimeSpan Longest = Patiences.Endless;
+    internal static readonly TimeSpan MaxDuration = Timeouts.Endless;
 
-    private static readonly TimeSpan _usual = TimeSpan.FromDays(1);
+    private static readonly TimeSpan _warningThreshold = TimeSpan.FromDays(1);
 
     /// <summary>
     /// Returns warnings for timeouts of a day or more, which were probably meant as seconds. The values still apply,
     /// for compatibility.
     /// </summary>
-    internal static IEnumerable<string> Doubtful(RaftClusterSettings settings)
+    internal static IEnumerable<string> Warnings(RaftClusterSettings settings)
     {
         foreach (var (setting, time) in ((string, TimeSpan)[])[(nameof(settings.Patience), settings.Patience), (nameof(settings.ConnectTimeout), settings.ConnectTimeout)])
         {
-            if (time >= _usual)
+            if (time >= _warningThreshold)
             {
-                yield return $"{setting} is {Say(time)}";
+                yield return $"{setting} is {Describe(time)}";
             }
         }
     }
 
     /// <summary>Formats a duration. For whole days, also shows how to write that number of seconds.</summary>
-    internal static string Say(TimeSpan time) => time.Ticks % TimeSpan.TicksPerDay == 0
+    internal static string Describe(TimeSpan time) => time.Ticks % TimeSpan.TicksPerDay == 0
         ? $"{time.Days} {(time.Days == 1 ? "day" : "days")}; {time.Days} seconds are written {TimeSpan.FromSeconds(time.Days):c}"
         : $"{time:c}";
 }

@@ -40,7 +40,7 @@ internal static class SettingsReader
     /// </summary>
     internal static void Read(RaftClusterSettings settings, IConfiguration configuration, string name)
     {
-        var faults = new List<string>();
+        var errors = new List<string>();
         var connection = name;
         if (name == Options.DefaultName)
         {
@@ -48,7 +48,7 @@ internal static class SettingsReader
             connection = section[ConnectionName] is { Length: > 0 } stated ? stated : "raft";
             if (connection != "raft" && configuration.GetConnectionString(connection) is null)
             {
-                faults.Add($"{Section}:{ConnectionName}: there is no ConnectionStrings:{connection}.");
+                errors.Add($"{Section}:{ConnectionName}: there is no ConnectionStrings:{connection}.");
             }
 
             foreach (var setting in section.GetChildren())
@@ -75,12 +75,12 @@ internal static class SettingsReader
         }
         catch (ArgumentException)
         {
-            faults.Add($"{place} can't be read: write Endpoints=http://host:port,http://host:port;Token=secret.");
+            errors.Add($"{place} can't be read: write Endpoints=http://host:port,http://host:port;Token=secret.");
         }
 
-        if (faults.Count > 0)
+        if (errors.Count > 0)
         {
-            throw new OptionsValidationException(name, typeof(RaftClusterSettings), faults);
+            throw new OptionsValidationException(name, typeof(RaftClusterSettings), errors);
         }
 
         void Set(string path, string key, string text)
@@ -89,7 +89,7 @@ internal static class SettingsReader
             {
                 if (!_setters.TryGetValue(key, out var set))
                 {
-                    faults.Add($"{path} is no setting; those are {string.Join(", ", _setters.Keys)}.");
+                    errors.Add($"{path} is no setting; those are {string.Join(", ", _setters.Keys)}.");
                 }
                 else if (!string.IsNullOrWhiteSpace(text))
                 {
@@ -98,7 +98,7 @@ internal static class SettingsReader
             }
             catch (FormatException wrong)
             {
-                faults.Add($"{path} is '{text}': {wrong.Message}");
+                errors.Add($"{path} is '{text}': {wrong.Message}");
             }
         }
     }

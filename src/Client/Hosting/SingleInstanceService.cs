@@ -47,7 +47,7 @@ _name = name;
         {
             try
             {
-                if (await TakeTurnAsync(stoppingToken))
+                if (await RunWithLockAsync(stoppingToken))
                 {
                     return;
                 }
@@ -64,7 +64,7 @@ _name = name;
     }
 
     /// <returns>Whether the service has finished; false if it lost the lock.</returns>
-    private async Task<bool> TakeTurnAsync(CancellationToken stoppingToken)
+    private async Task<bool> RunWithLockAsync(CancellationToken stoppingToken)
     {
         await using var held = await _client.Locks.AcquireAsync(
             _name, new() { TimeToLive = TimeToLive }, stoppingToken);

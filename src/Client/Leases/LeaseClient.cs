@@ -50,12 +50,12 @@ _requests = requests;
     public virtual async Task<LeaseHandle> HoldAsync(
         TimeSpan timeToLive, string? owner = null, WriteOptions? options = null, CancellationToken cancellation = default)
     {
-        var (grant, sentAt, session) = await GrantingAsync(timeToLive, owner, options, cancellation);
+        var (grant, sentAt, session) = await GrantCoreAsync(timeToLive, owner, options, cancellation);
         // A replayed response belongs to an earlier attempt, so part of the TTL may have elapsed. Renew at once.
         var countedFrom = grant.Replayed
-            ? await KeepAsync(grant.Id, patience: null, session: null, cancellation) ?? sentAt
+            ? await RenewAsync(grant.Id, timeout: null, session: null, cancellation) ?? sentAt
             : sentAt;
-        return new LeaseHandle(this, grant.Id, new LeaseKeeper(this, grant.Id, grant.TimeToLive, countedFrom, session));
+        return new LeaseHandle(this, grant.Id, new LeaseRenewer(this, grant.Id, grant.TimeToLive, countedFrom, session));
     }
 
     /// <summary>Grants a lease, which the caller keeps alive.</summary>
@@ -67,14 +67,14 @@ _requests = requests;
     /// <param name="cancellation">Cancels the call.</param>
     public virtual async Task<LeaseGrant> GrantAsync(
         TimeSpan timeToLive, string? owner = null, WriteOptions? options = null, CancellationToken cancellation = default) =>
-        (await GrantingAsync(timeToLive, owner, options, cancellation)).Grant;
+        (await GrantCoreAsync(timeToLive, owner, options, cancellation)).Grant;
 
     /// <summary>Renews a lease for its full time to live.</summary>
     /// <param name="id">The lease.</param>
     /// <param name="cancellation">Cancels the call.</param>
     /// <returns>Whether the lease is alive; false if it has expired or was revoked.</returns>
     public virtual async Task<bool> KeepAliveAsync(long id, CancellationToken cancellation = default) =>
-        await KeepAsync(id, patience: null, session: null, cancellation) is not null;
+        await RenewAsync(id, timeout: null, session: null, cancellation) is not null;
 
     /// <summary>Returns the status of a lease, or null if it does not exist.</summary>
     /// <param name="id">The lease.</param>
@@ -83,13 +83,13 @@ _requests = requests;
     {
         // Only the leader knows the remaining time.
         var options = new ReadOptions { Consistency = Consistency.Linearizable };
-        var answer = await _dispatcher.SendAsync(_requests.Read("lease.get", Target(id), options), cancellation);
-        if (answer.Status is HttpStatusCode.NotFound)
+        var response = await _dispatcher.SendAsync(_requests.Read("lease.get", Target(id), options), cancellation);
+        if (response.Status is HttpStatusCode.NotFound)
         {
             return null;
         }
 
-        var body = Requests.Body(answer, ClientJson.Default.LeaseBody);
+        var body = Requests.Body(response, ClientJson.Default.LeaseBody);
         return new LeaseStatus(
             body.Id, body.Ttl, body.RemainingMs is { } ms ? TimeSpan.FromMilliseconds(ms) : null, body.Owner, [.. (body.Rows ?? []).Select(static row => row.ToRow())]);
     }
@@ -104,8 +104,8 @@ _requests = requests;
         var options = new ReadOptions { Consistency = Consistency.Linearizable };
         for (var target = Path; target is not null;)
         {
-            var answer = await _dispatcher.SendAsync(_requests.Read("lease.list", target, options), cancellation);
-            var page = Requests.Body(answer, ClientJson.Default.LeasesBody);
+            var response = await _dispatcher.SendAsync(_requests.Read("lease.list", target, options), cancellation);
+            var page = Requests.Body(response, ClientJson.Default.LeasesBody);
             foreach (var lease in page.Items ?? throw Requests.Malformed("a list of leases"))
             {
                 yield return new ListedLease(
@@ -130,38 +130,38 @@ _requests = requests;
         long id, WriteOptions options, string? session, CancellationToken cancellation)
     {
         var call = _requests.Write("lease.revoke", HttpMethod.Delete, Target(id), default, options);
-        var answer = await _dispatcher.SendAsync(call with { Session = session ?? call.Session }, cancellation);
-        return answer.Status is not HttpStatusCode.NotFound;
+        var response = await _dispatcher.SendAsync(call with { Session = session ?? call.Session }, cancellation);
+        return response.Status is not HttpStatusCode.NotFound;
     }
 
     /// <summary>
     /// Returns the options for a final revoke or release. If the lease is already presumed lost, the timeout is short.
     /// </summary>
-    internal static WriteOptions Farewell(CancellationToken lost) =>
+    internal static WriteOptions ReleaseOptions(CancellationToken lost) =>
         new() { Patience = lost.IsCancellationRequested ? TimeSpan.FromSeconds(1) : null };
 
     /// <summary>
     /// Renews a lease. Returns the timestamp at which the successful request was sent, or null if the lease does not
     /// exist.
     /// </summary>
-    internal async Task<long?> KeepAsync(
-        long id, TimeSpan? patience, string? session, CancellationToken cancellation)
+    internal async Task<long?> RenewAsync(
+        long id, TimeSpan? timeout, string? session, CancellationToken cancellation)
     {
-        var options = new WriteOptions { Idempotency = Idempotency.None, Patience = patience };
+        var options = new WriteOptions { Idempotency = Idempotency.None, Patience = timeout };
         var call = _requests.Write("lease.keep-alive", HttpMethod.Put, Target(id), default, options);
         try
         {
-            var answer = await _dispatcher.SendAsync(
+            var response = await _dispatcher.SendAsync(
                 call with { IsRepeatable = true, Session = session }, cancellation);
-            return answer.Status is HttpStatusCode.NotFound ? null : answer.SentAt;
+            return response.Status is HttpStatusCode.NotFound ? null : response.SentAt;
         }
-        catch (RaftClusterException refused) when (SessionKeeper.IsRefused(refused.Problem))
+        catch (RaftClusterException rejected) when (SessionTracker.IsRejected(rejected.Problem))
         {
             return null;
         }
     }
 
-    private async Task<(LeaseGrant Grant, long SentAt, string? Session)> GrantingAsync(
+    private async Task<(LeaseGrant Grant, long SentAt, string? Session)> GrantCoreAsync(
         TimeSpan timeToLive, string? owner, WriteOptions? options, CancellationToken cancellation)
     {
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(timeToLive, TimeSpan.Zero);
@@ -169,15 +169,15 @@ _requests = requests;
             new LeaseRequest(WireNames.Of(timeToLive), owner), ClientJson.Default.LeaseRequest);
         var call = _requests.Write(
             "lease.grant", HttpMethod.Post, Path, request, (options ?? WriteOptions.Default) with { ContentType = "application/json" });
-        var answer = await _dispatcher.SendAsync(call, cancellation);
-        if (answer.Status is HttpStatusCode.NotFound)
+        var response = await _dispatcher.SendAsync(call, cancellation);
+        if (response.Status is HttpStatusCode.NotFound)
         {
-            throw new RaftClusterException(answer.Failure, endpoint: null);
+            throw new RaftClusterException(response.Failure, endpoint: null);
         }
 
-        var body = Requests.Body(answer, ClientJson.Default.LeaseBody, Outcome.Applied);
-        var grant = new LeaseGrant(body.Id, body.Ttl) { Replayed = answer.Headers.Replayed };
-        return (grant, answer.SentAt, answer.Headers.Session);
+        var body = Requests.Body(response, ClientJson.Default.LeaseBody, Outcome.Applied);
+        var grant = new LeaseGrant(body.Id, body.Ttl) { Replayed = response.Headers.Replayed };
+        return (grant, response.SentAt, response.Headers.Session);
     }
 
     private static string Target(long id) => string.Create(CultureInfo.InvariantCulture, $"{Path}/{id}");

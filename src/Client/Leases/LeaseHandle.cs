@@ -4,20 +4,20 @@ namespace RaftCluster.Client;
 public class LeaseHandle : IAsyncDisposable
 {
     private readonly LeaseClient _leases;
-    private readonly LeaseKeeper _keeper;
+    private readonly LeaseRenewer _renewer;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
     protected LeaseHandle() 
 {
 _leases = null!;
-_keeper = null!;
+_renewer = null!;
 }
 
-    internal LeaseHandle(LeaseClient leases, long id, LeaseKeeper keeper) 
+    internal LeaseHandle(LeaseClient leases, long id, LeaseRenewer renewer) 
 {
 _leases = leases;
 Id = id;
-_keeper = keeper;
+_renewer = renewer;
 }
 
     /// <summary>The lease's id, for <see cref="WriteOptions.Lease"/>.</summary>
@@ -27,7 +27,7 @@ _keeper = keeper;
     /// Cancelled when the lease has ended or may have: a full time to live has passed since the last successful renewal
     /// was sent. Disposing does not cancel it.
     /// </summary>
-    public virtual CancellationToken Lost => _keeper.Lost;
+    public virtual CancellationToken Lost => _renewer.Lost;
 
     /// <summary>
     /// Stops the renewals and revokes the lease. If the cluster is unreachable, the lease expires on its own.
@@ -35,11 +35,11 @@ _keeper = keeper;
     public virtual async ValueTask DisposeAsync()
     {
         GC.SuppressFinalize(this);
-        if (_keeper.Stop())
+        if (_renewer.Stop())
         {
             try
             {
-                _ = await _leases.RevokeAsync(Id, LeaseClient.Farewell(Lost), _keeper.Session, CancellationToken.None);
+                _ = await _leases.RevokeAsync(Id, LeaseClient.ReleaseOptions(Lost), _renewer.Session, CancellationToken.None);
             }
             catch (Exception failed) when (failed is RaftClusterException or ObjectDisposedException)
             {

@@ -13,11 +13,11 @@ internal sealed class LockAcquisition(
     /// The maximum wait of one request. It is well below the node's limit, but long, because the position in the queue
     /// ends with it.
     /// </summary>
-    private static readonly TimeSpan _longestWait = TimeSpan.FromMinutes(30);
+    private static readonly TimeSpan _maxWait = TimeSpan.FromMinutes(30);
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(100);
 
-    private readonly TimeSpan _patience = Patiences.Of(options.Patience ?? requests.Patience);
+    private readonly TimeSpan _timeout = Timeouts.Of(options.Patience ?? requests.Timeout);
 
     internal abstract record End;
 
@@ -40,7 +40,7 @@ internal sealed class LockAcquisition(
         var started = dispatcher.Time.GetTimestamp();
         for (var first = true; ; first = false)
         {
-            var end = await AskAsync(Left(started), first, cancellation);
+            var end = await RequestAsync(RemainingWait(started), first, cancellation);
             if (end is Granted granted)
             {
                 if (await ConfirmAsync(granted, cancellation) is { } confirmed)
@@ -48,7 +48,7 @@ internal sealed class LockAcquisition(
                     return confirmed;
                 }
             }
-            else if (Left(started) == TimeSpan.Zero)
+            else if (RemainingWait(started) == TimeSpan.Zero)
             {
                 return end;
             }
@@ -59,46 +59,46 @@ internal sealed class LockAcquisition(
         }
     }
 
-    private TimeSpan Left(long started)
+    private TimeSpan RemainingWait(long started)
     {
-        var left = wait == Timeout.InfiniteTimeSpan ? _longestWait : wait - dispatcher.Time.GetElapsedTime(started);
+        var left = wait == Timeout.InfiniteTimeSpan ? _maxWait : wait - dispatcher.Time.GetElapsedTime(started);
         if (left < TimeSpan.Zero)
 {
 return TimeSpan.Zero;
 }
 
-if (left > _longestWait)
+if (left > _maxWait)
 {
-return _longestWait;
+return _maxWait;
 }
 
 return left;
     }
 
-    private async Task<End> AskAsync(TimeSpan left, bool first, CancellationToken cancellation)
+    private async Task<End> RequestAsync(TimeSpan left, bool first, CancellationToken cancellation)
     {
-        var write = new WriteOptions { Idempotency = Idempotency.None, Patience = left + _patience };
+        var write = new WriteOptions { Idempotency = Idempotency.None, Patience = left + _timeout };
         var call = requests.Write("lock.acquire", HttpMethod.Put, LockTarget.Acquire(name, owner, options, left), default, write) with
         {
             IsRepeatable = true,
             // The wait is in the query, reduced by the time that earlier attempts waited.
-            StatesWait = false,
-            TargetWithin = remaining => LockTarget.Acquire(name, owner, options, remaining - _patience < left ? remaining - _patience : left),
+            SendsWaitHeader = false,
+            TargetWithin = remaining => LockTarget.Acquire(name, owner, options, remaining - _timeout < left ? remaining - _timeout : left),
         };
         try
         {
-            var answer = await dispatcher.SendAsync(call, cancellation);
-            if (answer.Status is HttpStatusCode.NotFound or HttpStatusCode.PreconditionFailed)
+            var response = await dispatcher.SendAsync(call, cancellation);
+            if (response.Status is HttpStatusCode.NotFound or HttpStatusCode.PreconditionFailed)
             {
-                throw new RaftClusterException(answer.Failure, endpoint: null);
+                throw new RaftClusterException(response.Failure, endpoint: null);
             }
 
-            var body = Requests.Body(answer, ClientJson.Default.LockBody, Outcome.Applied);
+            var body = Requests.Body(response, ClientJson.Default.LockBody, Outcome.Applied);
             return new Granted(
-                body.Fence, body.Lease ?? throw Requests.Malformed("the lock's lease", Outcome.Applied), answer.SentAt)
+                body.Fence, body.Lease ?? throw Requests.Malformed("the lock's lease", Outcome.Applied), response.SentAt)
             {
-                IsNew = first && answer.Attempts == 1 && options.Owner is null,
-                Session = answer.Headers.Session,
+                IsNew = first && response.Attempts == 1 && options.Owner is null,
+                Session = response.Headers.Session,
             };
         }
         catch (RaftClusterException held) when (held.Code is RetryPolicy.HeldCode)
@@ -119,7 +119,7 @@ return left;
             return granted;
         }
 
-        var renewedAt = await leases.KeepAsync(granted.Lease, _patience, granted.Session, cancellation);
+        var renewedAt = await leases.RenewAsync(granted.Lease, _timeout, granted.Session, cancellation);
         return renewedAt is { } sentAt ? granted with { CountedFrom = sentAt } : null;
     }
 }

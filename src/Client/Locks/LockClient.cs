@@ -9,7 +9,7 @@ namespace RaftCluster.Client;
 /// </summary>
 public class LockClient
 {
-    private static readonly TimeSpan _farewell = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _cleanupTimeout = TimeSpan.FromSeconds(1);
 
     private readonly Dispatcher _dispatcher;
     private readonly Requests _requests;
@@ -49,7 +49,7 @@ Leases = leases;
     /// </example>
     public virtual async Task<LockHandle> AcquireAsync(
         string name, LockOptions? options = null, CancellationToken cancellation = default) =>
-        await AcquiringAsync(name, options ?? new LockOptions(), Timeout.InfiniteTimeSpan, cancellation) switch
+        await AcquireCoreAsync(name, options ?? new LockOptions(), Timeout.InfiniteTimeSpan, cancellation) switch
         {
             LockResult.Acquired acquired => acquired.Handle,
             LockResult.Held held => throw new LockHeldException(name, held),
@@ -65,7 +65,7 @@ Leases = leases;
     /// <param name="cancellation">Cancels the wait and leaves the queue. It does not release an acquired lock.</param>
     public virtual Task<LockResult> TryAcquireAsync(
         string name, LockOptions? options = null, CancellationToken cancellation = default) =>
-        AcquiringAsync(name, options ?? new LockOptions(), TimeSpan.Zero, cancellation);
+        AcquireCoreAsync(name, options ?? new LockOptions(), TimeSpan.Zero, cancellation);
 
     /// <summary>Returns the status of a lock, or null if it has no holder, waiter or guard.</summary>
     /// <param name="name">The lock's name.</param>
@@ -74,14 +74,14 @@ Leases = leases;
     public virtual async Task<LockStatus?> GetAsync(
         string name, ReadOptions? options = null, CancellationToken cancellation = default)
     {
-        var answer = await _dispatcher.SendAsync(
+        var response = await _dispatcher.SendAsync(
             _requests.Read("lock.get", LockTarget.Of(name), options ?? ReadOptions.Default), cancellation);
-        if (answer.Status is HttpStatusCode.NotFound)
+        if (response.Status is HttpStatusCode.NotFound)
         {
             return null;
         }
 
-        var body = Requests.Body(answer, ClientJson.Default.LockBody);
+        var body = Requests.Body(response, ClientJson.Default.LockBody);
         return new LockStatus(body.Name, body.Owner, body.Fence, body.Lease, body.Since, body.Guard ?? [], body.Waiters ?? []);
     }
 
@@ -96,8 +96,8 @@ Leases = leases;
         for (string? start = ""; start is not null;)
         {
             var target = $"/v1/locks?prefix={Uri.EscapeDataString(prefix)}" + (start.Length == 0 ? "" : $"&start={Uri.EscapeDataString(start)}");
-            var answer = await _dispatcher.SendAsync(_requests.Read("lock.list", target, options ?? ReadOptions.Default), cancellation);
-            var page = Requests.Body(answer, ClientJson.Default.LocksBody);
+            var response = await _dispatcher.SendAsync(_requests.Read("lock.list", target, options ?? ReadOptions.Default), cancellation);
+            var page = Requests.Body(response, ClientJson.Default.LocksBody);
             foreach (var found in page.Items ?? throw Requests.Malformed("a list of locks"))
             {
                 yield return found;
@@ -129,17 +129,17 @@ Leases = leases;
         var call = _requests.Write("lock.release", HttpMethod.Delete, target, default, new WriteOptions { Patience = release.Patience });
         try
         {
-            var answer = await _dispatcher.SendAsync(call with { Session = session }, cancellation);
-            return answer.Status is not HttpStatusCode.NotFound;
+            var response = await _dispatcher.SendAsync(call with { Session = session }, cancellation);
+            return response.Status is not HttpStatusCode.NotFound;
         }
         catch (RaftClusterException another)
-            when (another.Problem?.Status is (int)HttpStatusCode.Conflict || SessionKeeper.IsRefused(another.Problem))
+            when (another.Problem?.Status is (int)HttpStatusCode.Conflict || SessionTracker.IsRejected(another.Problem))
         {
             return false;
         }
     }
 
-    private async Task<LockResult> AcquiringAsync(
+    private async Task<LockResult> AcquireCoreAsync(
         string name, LockOptions options, TimeSpan defaultWait, CancellationToken cancellation)
     {
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(options.TimeToLive, TimeSpan.Zero);
@@ -157,11 +157,11 @@ Leases = leases;
         {
             // The lock may still be granted, now or later. The owner name is unique to this call, so releasing it
             // affects nobody else.
-            if (!await ForgetAsync(name, owner, _farewell))
+            if (!await TryReleaseOwnerAsync(name, owner, _cleanupTimeout))
             {
                 // Failing over from a silent node takes longer than the caller should wait, but others queue behind
                 // this owner. Continue in the background.
-                _ = ForgetAsync(name, owner, timeout: null);
+                _ = TryReleaseOwnerAsync(name, owner, timeout: null);
             }
 
             throw;
@@ -169,7 +169,7 @@ Leases = leases;
     }
 
     /// <returns>False when no node has responded, so the owner may stay until its time to live ends.</returns>
-    private async Task<bool> ForgetAsync(string name, string owner, TimeSpan? timeout)
+    private async Task<bool> TryReleaseOwnerAsync(string name, string owner, TimeSpan? timeout)
     {
         try
         {

@@ -4,13 +4,13 @@ namespace RaftCluster.Client;
 public class LockHandle : IAsyncDisposable
 {
     private readonly LockClient _locks;
-    private readonly LeaseKeeper _keeper;
+    private readonly LeaseRenewer _renewer;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
     protected LockHandle() 
 {
 _locks = null!;
-_keeper = null!;
+_renewer = null!;
 Owner = null!;
 }
 
@@ -20,7 +20,7 @@ Owner = null!;
 Fence = fence;
 Owner = owner;
 Lease = granted.Lease;
-        _keeper = new LeaseKeeper(locks.Leases, granted.Lease, timeToLive, granted.CountedFrom, granted.Session);
+        _renewer = new LeaseRenewer(locks.Leases, granted.Lease, timeToLive, granted.CountedFrom, granted.Session);
     }
 
     /// <summary>The lock's name.</summary>
@@ -42,17 +42,17 @@ Lease = granted.Lease;
     /// renewal was sent. Stop all work under the lock then. Exclusive writes also need the <see cref="Fence"/>, because
     /// a process can be paused between checking this token and writing. Releasing does not cancel it.
     /// </summary>
-    public virtual CancellationToken Lost => _keeper.Lost;
+    public virtual CancellationToken Lost => _renewer.Lost;
 
     /// <summary>Releases the lock, which passes to the next waiter.</summary>
     /// <param name="cancellation">Cancels the call. The lock then ends when its time to live expires.</param>
     /// <returns>Whether it was held until now; false when it had been lost, or released before.</returns>
     public virtual async Task<bool> ReleaseAsync(CancellationToken cancellation = default) =>
-        _keeper.Stop()
+        _renewer.Stop()
         && await _locks.ReleaseAsync(
             Name,
-            new LockRelease { Fence = Fence.Number, Patience = LeaseClient.Farewell(Lost).Patience },
-            _keeper.Session,
+            new LockRelease { Fence = Fence.Number, Patience = LeaseClient.ReleaseOptions(Lost).Patience },
+            _renewer.Session,
             cancellation);
 
     /// <summary>

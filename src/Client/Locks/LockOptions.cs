@@ -115,7 +115,7 @@ public abstract record LockResult
     /// <param name="Since">When the holder acquired the lock.</param>
     public sealed record Held(string? Owner, long? Fence, DateTimeOffset? Since) : LockResult
     {
-        internal string By => (Shown, Since) switch
+        internal string By => (EscapedOwner, Since) switch
         {
             (null, _) => " by another",
             (var owner, null) => $" by '{owner}'",
@@ -126,7 +126,7 @@ public abstract record LockResult
         /// The owner with control characters escaped. Another client chose this text, and it must not be able to
         /// control a terminal or forge log lines.
         /// </summary>
-        private string? Shown => Owner is null ? null
+        private string? EscapedOwner => Owner is null ? null
             : string.Concat(Owner.Select(letter => char.IsControl(letter) ? $"\\u{(int)letter:x4}" : letter.ToString()));
     }
 }

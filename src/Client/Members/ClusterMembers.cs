@@ -73,12 +73,12 @@ public sealed class ClusterMembers
 
     private async Task<MembershipInfo> SendAsync(Call call, CancellationToken cancellation)
     {
-        var answer = await _dispatcher.SendAsync(call, cancellation);
-        if (answer.Status is HttpStatusCode.NotFound)
+        var response = await _dispatcher.SendAsync(call, cancellation);
+        if (response.Status is HttpStatusCode.NotFound)
         {
-            throw new RaftClusterException(answer.Failure with { Outcome = Outcome.NotApplied }, endpoint: null);
+            throw new RaftClusterException(response.Failure with { Outcome = Outcome.NotApplied }, endpoint: null);
         }
 
-        return Requests.Body(answer, ClientJson.Default.MembershipInfo, expected: "a list of the members");
+        return Requests.Body(response, ClientJson.Default.MembershipInfo, expected: "a list of the members");
     }
 }

@@ -56,10 +56,10 @@ _requests = requests;
             PrefersLeader = true,
             IsRepeatable = true,
         };
-        var answer = await _dispatcher.SendAsync(call, cancellation);
-        return answer.Status is HttpStatusCode.NotFound
-            ? throw new RaftClusterException(answer.Failure, endpoint: null)
-            : Requests.Body(answer, ClientJson.Default.SiteList).Items.First(
+        var response = await _dispatcher.SendAsync(call, cancellation);
+        return response.Status is HttpStatusCode.NotFound
+            ? throw new RaftClusterException(response.Failure, endpoint: null)
+            : Requests.Body(response, ClientJson.Default.SiteList).Items.First(
                 site => site.Name == name).Comparison!.Round;
     }
 
@@ -69,9 +69,9 @@ _requests = requests;
     /// <returns>Whether the link existed.</returns>
     public async Task<bool> RemoveAsync(string name, CancellationToken cancellation = default)
     {
-        var answer = await _dispatcher.SendAsync(
+        var response = await _dispatcher.SendAsync(
             _requests.Write("site.remove", HttpMethod.Delete, $"{Path}/{KeyPath.Encode(name)}", default, WriteOptions.Default), cancellation);
-        return answer.Status is not HttpStatusCode.NotFound;
+        return response.Status is not HttpStatusCode.NotFound;
     }
 
     /// <summary>Moves the home of a key prefix of a shared table to another site.</summary>
@@ -178,7 +178,7 @@ _requests = requests;
             {
                 result = await tables.ReplaceAsync(table, changed, unchanged, force, cancellation);
             }
-            catch (RaftClusterException refused) when (changed.Sites is [] && refused.Code == "malformed")
+            catch (RaftClusterException rejected) when (changed.Sites is [] && rejected.Code == "malformed")
             {
                 // A node of 0.2.0 ends a sharing when the definition has no sites.
                 result = await tables.ReplaceAsync(

@@ -8,16 +8,16 @@ namespace RaftCluster.Client;
 /// </summary>
 internal sealed class Claim : IAsyncDisposable
 {
-    private const int LongestWhy = 200;
+    private const int MaxReasonLength = 200;
 
     private readonly SubscriptionCalls _calls;
     private readonly string _path;
     private readonly long _id;
-    private readonly TimeSpan _term;
+    private readonly TimeSpan _duration;
     private readonly CancellationTokenSource _lost;
     private readonly CancellationTokenSource _ended = new();
     private readonly SemaphoreSlim _sending = new(1);
-    private readonly Task _keeping;
+    private readonly Task _extending;
 
     private readonly Lock _lock = new();
 
@@ -26,20 +26,20 @@ internal sealed class Claim : IAsyncDisposable
 
     // Verdicts stay here until the cluster has confirmed them.
     private readonly List<string> _done = [];
-    private readonly List<Retry> _again = [];
+    private readonly List<Retry> _failed = [];
     private readonly List<string> _released = [];
 
-    internal Claim(SubscriptionCalls calls, string path, long id, TimeSpan term, List<SubscriptionEvent> events)
+    internal Claim(SubscriptionCalls calls, string path, long id, TimeSpan duration, List<SubscriptionEvent> events)
     {
         _calls = calls;
 _path = path;
 _id = id;
-_term = term;
+_duration = duration;
 Events = events;
         _open = events.ToDictionary(taken => taken.Id, _ => false, StringComparer.Ordinal);
-        _lost = new CancellationTokenSource(term, Time);
+        _lost = new CancellationTokenSource(duration, Time);
         Lost = _lost.Token;
-        _keeping = KeepAsync();
+        _extending = ExtendLoopAsync();
     }
 
     internal IReadOnlyList<SubscriptionEvent> Events { get; }
@@ -80,7 +80,7 @@ Events = events;
         {
             if (_open.Remove(id))
             {
-                _again.Add(new Retry(id, after, why?.Length > LongestWhy ? why[..LongestWhy] : why));
+                _failed.Add(new Retry(id, after, why?.Length > MaxReasonLength ? why[..MaxReasonLength] : why));
             }
         }
     }
@@ -97,7 +97,7 @@ Events = events;
             lock (_lock)
             {
                 done = [.. _done];
-again = [.. _again];
+again = [.. _failed];
 released = [.. _released];
             }
 
@@ -110,7 +110,7 @@ released = [.. _released];
             lock (_lock)
             {
                 _done.RemoveRange(0, done.Length);
-                _again.RemoveRange(0, again.Length);
+                _failed.RemoveRange(0, again.Length);
                 _released.RemoveRange(0, released.Length);
             }
 
@@ -130,8 +130,8 @@ released = [.. _released];
         try
         {
             await _ended.CancelAsync();
-            await _keeping;
-            if (BlockingCalls.IsOn)
+            await _extending;
+            if (BlockingCalls.IsEnabled)
             {
                 // An extension was in flight. Don't let the worker continue on the renewal thread.
                 await Task.Yield();
@@ -140,7 +140,7 @@ released = [.. _released];
             lock (_lock)
             {
                 var hasFailed = _open.ToLookup(open => open.Value && !Stopping.IsCancellationRequested);
-                _again.AddRange(hasFailed[true]
+                _failed.AddRange(hasFailed[true]
                     .Select(open => new Retry(open.Key, After: null, "the worker left its loop at this event")));
                 _released.AddRange(hasFailed[false].Select(open => open.Key));
                 _open.Clear();
@@ -157,11 +157,11 @@ released = [.. _released];
 
     private static T[]? OrNone<T>(T[] items) => items.Length == 0 ? null : items;
 
-    private async Task KeepAsync()
+    private async Task ExtendLoopAsync()
     {
         try
         {
-            var pause = _term / 3;
+            var pause = _duration / 3;
             while (true)
             {
                 await Task.Delay(pause, _calls.Dispatcher.RenewalTime, _ended.Token).ConfigureAwait(false);
@@ -175,11 +175,11 @@ released = [.. _released];
                 var asked = Time.GetTimestamp();
                 if (HasOpenEvents() && await SendAsync("extend", new Settlement(_id), _ended.Token))
                 {
-                    var left = _term - Time.GetElapsedTime(asked);
+                    var left = _duration - Time.GetElapsedTime(asked);
                     _lost.CancelAfter(left > TimeSpan.Zero ? left : TimeSpan.Zero);
                 }
 
-                var rest = (_term / 3) - Time.GetElapsedTime(begun);
+                var rest = (_duration / 3) - Time.GetElapsedTime(begun);
                 pause = rest > TimeSpan.Zero ? rest : TimeSpan.Zero;
             }
         }
@@ -220,7 +220,7 @@ released = [.. _released];
 
             return false;
         }
-        catch (RaftClusterException failed) when (Taker.IsOutage(failed))
+        catch (RaftClusterException failed) when (ClaimPoller.IsOutage(failed))
         {
             return false;
         }

@@ -13,7 +13,7 @@ internal sealed class SubscriptionCalls(Dispatcher dispatcher, Requests requests
 
     internal Dispatcher Dispatcher => dispatcher;
 
-    internal TimeSpan Patience => requests.Patience;
+    internal TimeSpan Timeout => requests.Timeout;
 
     /// <summary>Builds a read. The leader serves it, regardless of the client's default consistency.</summary>
     internal static Call Read(string name, string target) =>
@@ -31,16 +31,16 @@ internal sealed class SubscriptionCalls(Dispatcher dispatcher, Requests requests
         };
 
     /// <summary>Reads a response. A missing subscription is a failure here.</summary>
-    internal static T Body<T>(Attempt.Answered answer, Func<JsonElement, T> read)
+    internal static T Body<T>(Attempt.Answered response, Func<JsonElement, T> read)
     {
-        if (answer.Status is HttpStatusCode.NotFound or HttpStatusCode.PreconditionFailed)
+        if (response.Status is HttpStatusCode.NotFound or HttpStatusCode.PreconditionFailed)
         {
-            throw new RaftClusterException(answer.Failure, endpoint: null);
+            throw new RaftClusterException(response.Failure, endpoint: null);
         }
 
         try
         {
-            using var document = JsonDocument.Parse(answer.Body, _deep);
+            using var document = JsonDocument.Parse(response.Body, _deep);
             return read(document.RootElement);
         }
         catch (Exception broken)

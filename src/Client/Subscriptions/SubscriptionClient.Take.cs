@@ -58,10 +58,10 @@ public sealed partial class SubscriptionClient
         [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         var read = Reader(type, options);
-var taker = new Taker(_calls, _path, options ?? new());
+var taker = new ClaimPoller(_calls, _path, options ?? new());
         while (true)
         {
-            await using var claim = await taker.TakeAsync(taker.Most, cancellationToken);
+            await using var claim = await taker.TakeAsync(taker.Max, cancellationToken);
             List<TakenEvent<T>> batch = [.. claim.Events.Select(taken => read(claim, taken)).OfType<TakenEvent<T>>()];
             if (batch.Count > 0)
             {
@@ -114,17 +114,17 @@ var taker = new Taker(_calls, _path, options ?? new());
         [EnumeratorCancellation] CancellationToken cancellationToken)
         where TEvent : TakenEvent
     {
-        var taker = new Taker(_calls, _path, options ?? new());
+        var taker = new ClaimPoller(_calls, _path, options ?? new());
 var time = _calls.Dispatcher.Time;
-        for (var most = 1; ;)
+        for (var max = 1; ;)
         {
-            await using var claim = await taker.TakeAsync(most, cancellationToken);
+            await using var claim = await taker.TakeAsync(max, cancellationToken);
             var begun = time.GetTimestamp();
 var count = 0;
             foreach (var taken in claim.Events)
             {
                 cancellationToken.ThrowIfCancellationRequested();
-                if (claim.Lost.IsCancellationRequested || time.GetElapsedTime(begun) > Taker.LongestBatch)
+                if (claim.Lost.IsCancellationRequested || time.GetElapsedTime(begun) > ClaimPoller.MaxBatchTime)
                 {
                     break;
                 }
@@ -138,7 +138,7 @@ var count = 0;
                 }
             }
 
-            most = taker.NextSize(count, time.GetElapsedTime(begun));
+            max = taker.NextSize(count, time.GetElapsedTime(begun));
         }
     }
 }

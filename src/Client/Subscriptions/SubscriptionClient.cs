@@ -49,10 +49,10 @@ _path = $"{SubscriptionCalls.Path}/{Uri.EscapeDataString(name)}";
     /// <returns>Null when there is no such subscription.</returns>
     public async Task<SubscriptionStatus?> GetAsync(CancellationToken cancellationToken = default)
     {
-        var answer = await _calls.Dispatcher.SendAsync(SubscriptionCalls.Read("get", _path), cancellationToken);
-        return answer.Status is HttpStatusCode.NotFound
+        var response = await _calls.Dispatcher.SendAsync(SubscriptionCalls.Read("get", _path), cancellationToken);
+        return response.Status is HttpStatusCode.NotFound
             ? null
-            : SubscriptionCalls.Body(answer, SubscriptionJson.StatusOf);
+            : SubscriptionCalls.Body(response, SubscriptionJson.StatusOf);
     }
 
     /// <summary>Deletes the subscription, with its progress and its dead letters.</summary>
@@ -137,11 +137,11 @@ _path = $"{SubscriptionCalls.Path}/{Uri.EscapeDataString(name)}";
 
     private async Task<DefinedSubscription> StoreAsync(Call call, CancellationToken cancellationToken)
     {
-        var answer = await _calls.Dispatcher.SendAsync(call, cancellationToken);
+        var response = await _calls.Dispatcher.SendAsync(call, cancellationToken);
         return SubscriptionCalls.Body(
-            answer, json => json.Deserialize(SubscriptionJson.Default.DefinedSubscription)! with
+            response, json => json.Deserialize(SubscriptionJson.Default.DefinedSubscription)! with
             {
-                IsNew = answer.Status is HttpStatusCode.Created,
+                IsNew = response.Status is HttpStatusCode.Created,
                 Json = json.GetRawText(),
             });
     }

@@ -26,14 +26,14 @@ internal sealed class SubscriptionWorker<T, THandler>(
     {
         if (options.Definition is { } definition)
         {
-            await PersistAsync(() => _client.Subscriptions[name].DefineAsync(definition, stoppingToken), stoppingToken);
+            await RetryUntilSuccessAsync(() => _client.Subscriptions[name].DefineAsync(definition, stoppingToken), stoppingToken);
         }
 
         await Task.WhenAll(Enumerable.Range(0, options.Concurrency).Select(_ =>
-            Task.Run(() => PersistAsync(() => WorkAsync(stoppingToken), stoppingToken), stoppingToken)));
+            Task.Run(() => RetryUntilSuccessAsync(() => WorkAsync(stoppingToken), stoppingToken), stoppingToken)));
     }
 
-    private async Task PersistAsync(Func<Task> step, CancellationToken stoppingToken)
+    private async Task RetryUntilSuccessAsync(Func<Task> step, CancellationToken stoppingToken)
     {
         while (true)
         {

@@ -12,7 +12,7 @@ namespace RaftCluster.Client;
 internal static class DefinitionMerge
 {
     private static readonly string[] _settings = ["maxRows", "maxBytes", "sites", "home"];
-    private static readonly string[] _terms = ["n", "w", "r", "sloppy", "ttl"];
+    private static readonly string[] _leaderlessSettings = ["n", "w", "r", "sloppy", "ttl"];
 
     /// <summary>Parses a definition. Returns null if it can't be merged, so that the node reports the error.</summary>
     internal static JsonObject? Read(ReadOnlySpan<byte> definition)
@@ -30,10 +30,10 @@ internal static class DefinitionMerge
 
     /// <summary>Returns the existing definition plus what the requested one adds.</summary>
     /// <param name="found">The existing definition.</param>
-    /// <param name="wanted">The definition that the program requests.</param>
+    /// <param name="requested">The definition that the program requests.</param>
     /// <param name="onlyAdds">Whether the table also keeps the settings for which the program has other values.</param>
     /// <returns>Null when nothing is missing.</returns>
-    internal static JsonObject? Of(JsonObject found, JsonObject wanted, bool onlyAdds)
+    internal static JsonObject? Of(JsonObject found, JsonObject requested, bool onlyAdds)
     {
         var before = (JsonObject)found.DeepClone();
         foreach (var name in TableDefinition.ReportedMembers)
@@ -41,23 +41,23 @@ internal static class DefinitionMerge
             before.Remove(name);
         }
 
-        var there = ColumnsOf(found) ?? [];
-var stated = ColumnsOf(wanted);
+        var existing = ColumnsOf(found) ?? [];
+var specified = ColumnsOf(requested);
         // A program that lacks some columns is an older build, so where both specify a value, the table's wins.
-        var isOlder = there.Keys.Any(name => stated?.ContainsKey(name) != true);
+        var isOlder = existing.Keys.Any(name => specified?.ContainsKey(name) != true);
         var merged = (JsonObject)before.DeepClone();
-        foreach (var (name, value) in wanted)
+        foreach (var (name, value) in requested)
         {
             if (value is not null && !TableDefinition.ReportedMembers.Contains(name))
             {
                 merged[name] = name == "columns"
-                    ? Columns(there, stated!, isOlder)
+                    ? Columns(existing, specified!, isOlder)
                     : Member(name, before[name], value, isOlder, onlyAdds).DeepClone();
             }
         }
 
         // The key source defaults to "given". A table can't change it, so the node rejects a mismatch.
-        merged["key"] = wanted["key"]?.DeepClone() ?? "given";
+        merged["key"] = requested["key"]?.DeepClone() ?? "given";
         before["key"] ??= "given";
         if (JsonNode.DeepEquals(merged, before))
         {
@@ -75,57 +75,57 @@ var stated = ColumnsOf(wanted);
     }
 
     /// <summary>Returns the settings in which a table differs from the program's definition.</summary>
-    internal static List<string> Kept(JsonObject table, JsonObject wanted)
+    internal static List<string> Kept(JsonObject table, JsonObject requested)
     {
-        var kept = _settings.Where(name => !JsonNode.DeepEquals(table[name], wanted[name])).ToList();
-        if (table["leaderless"] is JsonObject there)
+        var kept = _settings.Where(name => !JsonNode.DeepEquals(table[name], requested[name])).ToList();
+        if (table["leaderless"] is JsonObject existing)
         {
-            var stated = wanted["leaderless"] as JsonObject ?? [];
+            var specified = requested["leaderless"] as JsonObject ?? [];
             kept.AddRange(
-                from term in _terms
-                where !JsonNode.DeepEquals(TermOf(there, term), TermOf(stated, term))
-                select $"leaderless.{term}");
+                from setting in _leaderlessSettings
+                where !JsonNode.DeepEquals(SettingOf(existing, setting), SettingOf(specified, setting))
+                select $"leaderless.{setting}");
         }
 
         return kept;
     }
 
     /// <summary>Merges one property of the definition other than its columns.</summary>
-    private static JsonNode Member(string name, JsonNode? found, JsonNode wanted, bool isOlder, bool onlyAdds) =>
-        (name, found, wanted) switch
+    private static JsonNode Member(string name, JsonNode? found, JsonNode requested, bool isOlder, bool onlyAdds) =>
+        (name, found, requested) switch
         {
-            (_, null, _) => wanted,
-            ("maxRows" or "maxBytes", _, _) when isOlder || (onlyAdds && Number(wanted) < Number(found)) => found,
-            ("sites", JsonArray there, JsonArray stated) => Sites(there, stated),
+            (_, null, _) => requested,
+            ("maxRows" or "maxBytes", _, _) when isOlder || (onlyAdds && Number(requested) < Number(found)) => found,
+            ("sites", JsonArray existing, JsonArray specified) => Sites(existing, specified),
             // The rows' homes may have moved since the program was built.
             ("home", _, _) => found,
             ("leaderless", _, _) when onlyAdds => found,
-            ("leaderless", JsonObject there, JsonObject stated) => Leaderless(there, stated),
-            _ => wanted,
+            ("leaderless", JsonObject existing, JsonObject specified) => Leaderless(existing, specified),
+            _ => requested,
         };
 
-    private static JsonObject Leaderless(JsonObject found, JsonObject wanted)
+    private static JsonObject Leaderless(JsonObject found, JsonObject requested)
     {
         var merged = (JsonObject)found.DeepClone();
         // A sloppy table acknowledges writes below its quorums, which would undo the quorums that the program asks for.
-        if (wanted["w"] is not null && wanted["r"] is not null)
+        if (requested["w"] is not null && requested["r"] is not null)
         {
             merged.Remove("sloppy");
         }
 
-        foreach (var (term, _) in wanted)
+        foreach (var (setting, _) in requested)
         {
-            if (TermOf(wanted, term) is not { } value)
+            if (SettingOf(requested, setting) is not { } value)
             {
-                merged.Remove(term);
+                merged.Remove(setting);
             }
-            else if (!JsonNode.DeepEquals(TermOf(found, term), value))
+            else if (!JsonNode.DeepEquals(SettingOf(found, setting), value))
             {
-                merged[term] = wanted[term]!.DeepClone();
+                merged[setting] = requested[setting]!.DeepClone();
             }
             else
             {
-                merged[term] = found[term]!.DeepClone();
+                merged[setting] = found[setting]!.DeepClone();
             }
         }
 
@@ -133,7 +133,7 @@ var stated = ColumnsOf(wanted);
     }
 
     /// <summary>Normalizes a setting of <c>leaderless</c> for comparison; null for its default.</summary>
-    private static JsonNode? TermOf(JsonObject terms, string name) => terms[name] switch
+    private static JsonNode? SettingOf(JsonObject settings, string name) => settings[name] switch
     {
         { } value when value.GetValueKind() is JsonValueKind.False => null,
         { } value when Is(value, "majority") || Is(value, "quorum") || Is(value, "never") => null,
@@ -154,22 +154,22 @@ var stated = ColumnsOf(wanted);
         }
     }
 
-    private static JsonArray Sites(JsonArray found, JsonArray wanted)
+    private static JsonArray Sites(JsonArray found, JsonArray requested)
     {
-        var added = wanted.Where(site => !found.Any(known => JsonNode.DeepEquals(known, site)));
+        var added = requested.Where(site => !found.Any(known => JsonNode.DeepEquals(known, site)));
         return [.. found.Concat(added).Select(static site => site?.DeepClone())];
     }
 
     private static JsonArray Columns(
-        OrderedDictionary<string, JsonObject> found, OrderedDictionary<string, JsonObject> wanted, bool isOlder)
+        OrderedDictionary<string, JsonObject> found, OrderedDictionary<string, JsonObject> requested, bool isOlder)
     {
         var columns = new JsonArray();
         foreach (var (name, column) in found)
         {
-            columns.Add(wanted.TryGetValue(name, out var other) ? Column(column, other, isOlder) : column.DeepClone());
+            columns.Add(requested.TryGetValue(name, out var other) ? Column(column, other, isOlder) : column.DeepClone());
         }
 
-        foreach (var (name, column) in wanted)
+        foreach (var (name, column) in requested)
         {
             if (!found.ContainsKey(name))
             {
@@ -181,10 +181,10 @@ var stated = ColumnsOf(wanted);
     }
 
     /// <summary>Merges a column so that it accepts every value that either definition accepts.</summary>
-    private static JsonObject Column(JsonObject found, JsonObject wanted, bool isOlder)
+    private static JsonObject Column(JsonObject found, JsonObject requested, bool isOlder)
     {
         var merged = (JsonObject)found.DeepClone();
-        foreach (var (name, value) in wanted)
+        foreach (var (name, value) in requested)
         {
             var stays = name switch
             {

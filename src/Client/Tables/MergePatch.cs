@@ -16,7 +16,7 @@ internal static class MergePatch
     /// <summary>
     /// Returns a patch with every property of a value, including those that serialization omits, such as nulls.
     /// </summary>
-    internal static byte[] Whole<T>(T value, JsonTypeInfo<T> type)
+    internal static byte[] Full<T>(T value, JsonTypeInfo<T> type)
     {
         var patch = Object(value, type);
         foreach (var member in type.Properties)

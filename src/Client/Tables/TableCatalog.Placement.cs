@@ -11,7 +11,7 @@ public partial class TableCatalog
     /// <param name="cancellation">Cancels the call.</param>
     /// <exception cref="RaftClusterException">There is no such table, or it is not placed.</exception>
     public virtual Task<TablePlacement> GetPlacementAsync(string name, CancellationToken cancellation = default) =>
-        AskAsync(
+        ReadAsync(
             "table.placement", $"{KeyPath.Encode(name)}/placement", ClientJson.Default.TablePlacement, cancellation);
 
     /// <summary>Returns the members that store a key of a placed table.</summary>
@@ -21,7 +21,7 @@ public partial class TableCatalog
     /// <exception cref="RaftClusterException">There is no such table, or it is not placed.</exception>
     public virtual Task<RowHolders> GetHoldersAsync(
         string name, string key, CancellationToken cancellation = default) =>
-        AskAsync(
+        ReadAsync(
         "table.holders", $"{KeyPath.Encode(name)}/holders/{KeyPath.Encode(key)}", ClientJson.Default.RowHolders,
         cancellation);
 
@@ -55,21 +55,21 @@ public partial class TableCatalog
         var call = new Call(
             HttpMethod.Put, "/v1/placement")
         { Body = body, ContentType = "application/json", PrefersLeader = true };
-        var answer = await _dispatcher.SendAsync(call, cancellation);
-        if (answer.Status is not HttpStatusCode.OK)
+        var response = await _dispatcher.SendAsync(call, cancellation);
+        if (response.Status is not HttpStatusCode.OK)
         {
-            throw new RaftClusterException(answer.Failure, endpoint: null);
+            throw new RaftClusterException(response.Failure, endpoint: null);
         }
     }
 
-    private async Task<T> AskAsync<T>(
+    private async Task<T> ReadAsync<T>(
         string operation, string target, JsonTypeInfo<T> type, CancellationToken cancellation)
         where T : class
     {
-        var answer = await _dispatcher.SendAsync(
+        var response = await _dispatcher.SendAsync(
             _requests.Read(operation, $"{Path}/{target}", ReadOptions.Default), cancellation);
-        return answer.Status is HttpStatusCode.NotFound
-            ? throw new RaftClusterException(answer.Failure, endpoint: null)
-            : Requests.Body(answer, type);
+        return response.Status is HttpStatusCode.NotFound
+            ? throw new RaftClusterException(response.Failure, endpoint: null)
+            : Requests.Body(response, type);
     }
 }

@@ -11,7 +11,7 @@ public partial class TableCatalog
     private const string Path = "/v1/tables";
 
     /// <summary>The maximum number of attempts when other clients change the definition concurrently.</summary>
-    private const int MostTries = 20;
+    private const int MaxTries = 20;
 
     private readonly Dispatcher _dispatcher;
     private readonly Requests _requests;
@@ -134,18 +134,18 @@ _requests = requests;
         string name, ReadOnlyMemory<byte> definition, WriteOptions? options, string query, CancellationToken cancellation)
     {
         options = (options ?? WriteOptions.Default) with { ContentType = "application/json" };
-        var answer = await _dispatcher.SendAsync(
+        var response = await _dispatcher.SendAsync(
             _requests.Write("table.define", HttpMethod.Put, $"{Path}/{KeyPath.Encode(name)}{query}", definition, options), cancellation);
-        var replayed = answer.Headers.Replayed;
-        return answer.Status switch
+        var replayed = response.Headers.Replayed;
+        return response.Status switch
         {
-            HttpStatusCode.PreconditionFailed => new DefineResult.Refused(answer.Headers.ETag) { Replayed = replayed },
-            HttpStatusCode.NotFound => throw new RaftClusterException(answer.Failure, endpoint: null),
-            _ => Defined(Requests.Body(answer, ClientJson.Default.DefinedBody, Outcome.Applied)),
+            HttpStatusCode.PreconditionFailed => new DefineResult.Refused(response.Headers.ETag) { Replayed = replayed },
+            HttpStatusCode.NotFound => throw new RaftClusterException(response.Failure, endpoint: null),
+            _ => Defined(Requests.Body(response, ClientJson.Default.DefinedBody, Outcome.Applied)),
         };
 
         DefineResult.Defined Defined(DefinedBody body) =>
-            new(answer.Headers.ETag ?? body.Revision, Created: answer.Status is HttpStatusCode.Created)
+            new(response.Headers.ETag ?? body.Revision, Created: response.Status is HttpStatusCode.Created)
             {
                 Replayed = replayed,
                 Kept = body.Kept ?? [],
@@ -160,15 +160,15 @@ _requests = requests;
     public virtual async Task<TableDefinition?> GetAsync(
         string name, ReadOptions? options = null, CancellationToken cancellation = default)
     {
-        var answer = await _dispatcher.SendAsync(
+        var response = await _dispatcher.SendAsync(
             _requests.Read("table.get", $"{Path}/{KeyPath.Encode(name)}", options ?? ReadOptions.Default), cancellation);
-        if (answer.Status is HttpStatusCode.NotFound)
+        if (response.Status is HttpStatusCode.NotFound)
         {
             return null;
         }
 
-        var definition = Requests.Body(answer, ClientJson.Default.TableDefinition);
-        return definition with { Name = definition.Name ?? name, Revision = definition.Revision ?? answer.Headers.ETag };
+        var definition = Requests.Body(response, ClientJson.Default.TableDefinition);
+        return definition with { Name = definition.Name ?? name, Revision = definition.Revision ?? response.Headers.ETag };
     }
 
     /// <summary>Lists all tables, including <c>kv</c>.</summary>
@@ -177,8 +177,8 @@ _requests = requests;
     public virtual async Task<IReadOnlyList<TableDefinition>> ListAsync(
         ReadOptions? options = null, CancellationToken cancellation = default)
     {
-        var answer = await _dispatcher.SendAsync(_requests.Read("table.list", Path, options ?? ReadOptions.Default), cancellation);
-        return Requests.Body(answer, ClientJson.Default.TablesBody).Items ?? throw Requests.Malformed("a list of tables");
+        var response = await _dispatcher.SendAsync(_requests.Read("table.list", Path, options ?? ReadOptions.Default), cancellation);
+        return Requests.Body(response, ClientJson.Default.TablesBody).Items ?? throw Requests.Malformed("a list of tables");
     }
 
     /// <summary>Returns the state of each replica of a table without a leader.</summary>
@@ -187,11 +187,11 @@ _requests = requests;
     /// <exception cref="RaftClusterException">There is no such table, or it has a leader.</exception>
     public async Task<TableCopies> GetCopiesAsync(string name, CancellationToken cancellation = default)
     {
-        var answer = await _dispatcher.SendAsync(
+        var response = await _dispatcher.SendAsync(
             _requests.Read("table.copies", $"{Path}/{KeyPath.Encode(name)}/copies", ReadOptions.Default), cancellation);
-        return answer.Status is HttpStatusCode.NotFound
-            ? throw new RaftClusterException(answer.Failure, endpoint: null)
-            : Requests.Body(answer, ClientJson.Default.TableCopies);
+        return response.Status is HttpStatusCode.NotFound
+            ? throw new RaftClusterException(response.Failure, endpoint: null)
+            : Requests.Body(response, ClientJson.Default.TableCopies);
     }
 
     /// <summary>
@@ -211,11 +211,11 @@ _requests = requests;
 
     private async Task<ComparedCopies> CompareAsync(string name, string query, CancellationToken cancellation)
     {
-        var answer = await _dispatcher.SendAsync(
+        var response = await _dispatcher.SendAsync(
             _requests.Write("table.compare", HttpMethod.Post, $"{Path}/{KeyPath.Encode(name)}/copies{query}", default, new WriteOptions { Idempotency = Idempotency.None }), cancellation);
-        return answer.Status is HttpStatusCode.NotFound
-            ? throw new RaftClusterException(answer.Failure, endpoint: null)
-            : Requests.Body(answer, ClientJson.Default.ComparedCopies);
+        return response.Status is HttpStatusCode.NotFound
+            ? throw new RaftClusterException(response.Failure, endpoint: null)
+            : Requests.Body(response, ClientJson.Default.ComparedCopies);
     }
 
     /// <summary>Drops a table with all its rows, in one transaction.</summary>
@@ -225,21 +225,21 @@ _requests = requests;
     public virtual async Task<DeleteResult> DropAsync(
         string name, WriteOptions? options = null, CancellationToken cancellation = default)
     {
-        var answer = await _dispatcher.SendAsync(
+        var response = await _dispatcher.SendAsync(
             _requests.Write("table.drop", HttpMethod.Delete, $"{Path}/{KeyPath.Encode(name)}", default, options ?? WriteOptions.Default),
             cancellation);
-        var replayed = answer.Headers.Replayed;
-        if (answer.Status is HttpStatusCode.NotFound)
+        var replayed = response.Headers.Replayed;
+        if (response.Status is HttpStatusCode.NotFound)
         {
             return new DeleteResult.NotFound { Replayed = replayed };
         }
 
-        if (answer.Status is HttpStatusCode.PreconditionFailed)
+        if (response.Status is HttpStatusCode.PreconditionFailed)
         {
-            return new DeleteResult.Refused(answer.Headers.ETag) { Replayed = replayed };
+            return new DeleteResult.Refused(response.Headers.ETag) { Replayed = replayed };
         }
 
-        var body = Requests.Body(answer, ClientJson.Default.DeleteBody, Outcome.Applied);
+        var body = Requests.Body(response, ClientJson.Default.DeleteBody, Outcome.Applied);
         return new DeleteResult.Deleted(body.Revision, body.Count) { Replayed = replayed };
     }
 
@@ -251,7 +251,7 @@ _requests = requests;
     {
         options ??= WriteOptions.Default;
         var merges = options.When == Precondition.None || options.When == Precondition.Exists;
-        if (!merges || DefinitionMerge.Read(definition.Span) is not { } wanted)
+        if (!merges || DefinitionMerge.Read(definition.Span) is not { } requested)
         {
             return await ReplaceAsync(name, definition, options, cancellation);
         }
@@ -262,20 +262,20 @@ _requests = requests;
         var unchanged = options.Idempotency.IsGiven ? options with { Idempotency = Idempotency.Automatic } : options;
         for (var tries = 1; ; tries++)
         {
-            var answer = await _dispatcher.SendAsync(_requests.Read("table.get", $"{Path}/{KeyPath.Encode(name)}", read), cancellation);
-            var isThere = answer.Status is not HttpStatusCode.NotFound;
-            if (!isThere && options.When == Precondition.Exists)
+            var response = await _dispatcher.SendAsync(_requests.Read("table.get", $"{Path}/{KeyPath.Encode(name)}", read), cancellation);
+            var exists = response.Status is not HttpStatusCode.NotFound;
+            if (!exists && options.When == Precondition.Exists)
             {
                 return new DefineResult.Refused(CurrentRevision: null);
             }
 
-            var found = isThere
-                ? JsonNode.Parse(answer.Body) as JsonObject ?? throw Requests.Malformed("a table's definition")
+            var found = exists
+                ? JsonNode.Parse(response.Body) as JsonObject ?? throw Requests.Malformed("a table's definition")
                 : null;
             // kv has no ETag, and no revision before its first quota.
-            var revision = answer.Headers.ETag ?? (long?)found?["revision"];
-            var missing = found is null ? wanted : DefinitionMerge.Of(found, wanted, onlyAdds);
-            var kept = DefinitionMerge.Kept(missing ?? found!, wanted);
+            var revision = response.Headers.ETag ?? (long?)found?["revision"];
+            var missing = found is null ? requested : DefinitionMerge.Of(found, requested, onlyAdds);
+            var kept = DefinitionMerge.Kept(missing ?? found!, requested);
             if (missing is null)
             {
                 return new DefineResult.Defined(revision ?? 0, Created: false) { Kept = kept };
@@ -283,7 +283,7 @@ _requests = requests;
 
             unchanged = unchanged with
             {
-                When = isThere && revision is { } at ? Precondition.AtRevision(at) : Precondition.Absent,
+                When = exists && revision is { } at ? Precondition.AtRevision(at) : Precondition.Absent,
             };
             var result = await ReplaceAsync(name, Encoding.UTF8.GetBytes(missing.ToJsonString()), unchanged, cancellation);
             if (result is DefineResult.Defined defined)
@@ -291,7 +291,7 @@ _requests = requests;
                 return defined with { Kept = [.. kept.Union(defined.Kept)] };
             }
 
-            if (tries == MostTries)
+            if (tries == MaxTries)
             {
                 return result;
             }

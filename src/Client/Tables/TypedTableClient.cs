@@ -123,7 +123,7 @@ _type = type;
     /// <returns><see cref="PutResult.NotFound"/> when there is no such row.</returns>
     public virtual Task<PutResult> PatchAsync(
         string key, T value, WriteOptions? options = null, CancellationToken cancellation = default) =>
-        Rows.PatchAsync(key, MergePatch.Whole(value, _type), options, cancellation);
+        Rows.PatchAsync(key, MergePatch.Full(value, _type), options, cancellation);
 
     /// <inheritdoc cref="TableClient.ChangeAsync"/>
     public virtual Task<PutResult> ChangeAsync(

@@ -98,21 +98,21 @@ _requests = requests;
         }
 
         var call = requests.Write("txn", HttpMethod.Post, "/v1/txn", json, options with { ContentType = "application/json" });
-        var answer = await dispatcher.SendAsync(call, cancellation);
-        if (answer.Status is HttpStatusCode.NotFound or HttpStatusCode.PreconditionFailed)
+        var response = await dispatcher.SendAsync(call, cancellation);
+        if (response.Status is HttpStatusCode.NotFound or HttpStatusCode.PreconditionFailed)
         {
-            throw new RaftClusterException(answer.Failure with { Outcome = Outcome.NotApplied }, endpoint: null);
+            throw new RaftClusterException(response.Failure with { Outcome = Outcome.NotApplied }, endpoint: null);
         }
 
-        var body = Requests.Body(answer, ClientJson.Default.TransactionBody, Outcome.Applied);
-        var isDecided = answer.Status is not HttpStatusCode.Accepted;
-        if (isDecided && !body.Succeeded && body.Results is null or [] && requests.ThrowsOnRefusal(options))
+        var body = Requests.Body(response, ClientJson.Default.TransactionBody, Outcome.Applied);
+        var isDecided = response.Status is not HttpStatusCode.Accepted;
+        if (isDecided && !body.Succeeded && body.Results is null or [] && requests.ThrowsOnRejection(options))
         {
             throw new WriteRefusedException("The conditions of the transaction do not hold.", currentRevision: null);
         }
 
         var done = body.Succeeded ? then : otherwise;
-        return new TransactionResult(answer.Body, body, done) { Replayed = answer.Headers.Replayed, Accepted = answer.Status is HttpStatusCode.Accepted };
+        return new TransactionResult(response.Body, body, done) { Replayed = response.Headers.Replayed, Accepted = response.Status is HttpStatusCode.Accepted };
     }
 
     private byte[] Json()

@@ -48,7 +48,7 @@ return null;
     internal static void Put(this HttpHeaders headers, string name, string text) => _ = headers.TryAddWithoutValidation(name, Of(text, name));
 
     /// <summary>Like <see cref="Put"/>, for optional headers: an invalid value is skipped.</summary>
-    internal static void PutIfSound(this HttpHeaders headers, string name, string? text)
+    internal static void PutIfValid(this HttpHeaders headers, string name, string? text)
     {
         if (text is not null && !text.AsSpan().ContainsAnyExceptInRange(' ', '~'))
         {

@@ -7,10 +7,10 @@ namespace RaftCluster.Client;
 internal static class KeyPath
 {
     /// <summary>The longest key of a table, and the longest name, in bytes of UTF-8.</summary>
-    private const int LongestName = 1024;
+    private const int MaxNameLength = 1024;
 
     /// <summary>The longest key of <c>kv</c>, in bytes.</summary>
-    private const int LongestKey = 3 << 19;
+    private const int MaxKeyLength = 3 << 19;
 
     private static readonly SearchValues<char> _plain =
         SearchValues.Create("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~/");
@@ -22,7 +22,7 @@ internal static class KeyPath
     internal static string Encode(string key, bool isOpaque = false)
     {
         ArgumentNullException.ThrowIfNull(key);
-        var longest = isOpaque ? LongestKey : LongestName;
+        var longest = isOpaque ? MaxKeyLength : MaxNameLength;
         if (key.Length == 0)
         {
             throw new ArgumentException($"The key is empty: it has 1 to {longest} bytes.", nameof(key));
@@ -51,7 +51,7 @@ internal static class KeyPath
         return path.ToString();
     }
 
-    private static byte[] Bytes(string key, bool isOpaque, int longest)
+    private static byte[] Bytes(string key, bool isOpaque, int maxLength)
     {
         if (!isOpaque && KeyText.HasBytes(key))
         {
@@ -59,9 +59,9 @@ internal static class KeyPath
         }
 
         var bytes = KeyText.ToBytes(key);
-        return bytes.Length <= longest
+        return bytes.Length <= maxLength
             ? bytes
-            : throw new ArgumentException($"A key has at most {longest} bytes of UTF-8: this one has {bytes.Length}.", nameof(key));
+            : throw new ArgumentException($"A key has at most {maxLength} bytes of UTF-8: this one has {bytes.Length}.", nameof(key));
     }
 
     private static bool HasFoldableSegment(string key)

@@ -7,16 +7,16 @@ namespace RaftCluster.Client;
 internal static class RangeTarget
 {
     /// <summary>The maximum number of rows that a node returns in one page.</summary>
-    private const long LongestPage = 100_000;
+    private const long MaxPageLength = 100_000;
 
     internal static string Page(string path, RangeQuery query, string? after, long? revision)
     {
         var target = Rows(path, query, revision);
         var limit = (query.PageSize, query.Limit) switch
         {
-            ({ } size, { } most) => Math.Min(size, most),
+            ({ } size, { } max) => Math.Min(size, max),
             ({ } size, null) => size,
-            (null, { } most) => Math.Min(most, LongestPage),
+            (null, { } max) => Math.Min(max, MaxPageLength),
             (null, null) => (long?)null,
         };
         Add(target, "limit", limit);

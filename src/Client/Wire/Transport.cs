@@ -33,11 +33,11 @@ internal sealed class Transport : IDisposable
             blocking = options.Http2 ? null : new BlockingHandler(sockets.SslOptions, options.ConnectTimeout);
         }
 
-        var token = FreshToken.Of(options);
+        var token = TokenRefreshHandler.Of(options);
         Http = new HttpMessageInvoker(WithToken(handler), disposeHandler: options.Handler is null);
         _blocking = blocking is null ? null : new HttpMessageInvoker(WithToken(blocking));
 
-        HttpMessageHandler WithToken(HttpMessageHandler inner) => token is null ? inner : new FreshToken(inner, token);
+        HttpMessageHandler WithToken(HttpMessageHandler inner) => token is null ? inner : new TokenRefreshHandler(inner, token);
     }
 
     internal HttpMessageInvoker Http { get; }
@@ -50,7 +50,7 @@ internal sealed class Transport : IDisposable
     /// <summary>Sends a request whose response will be read completely. Inside a blocking call it blocks.</summary>
     internal Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, Uri endpoint, AttemptTimer timer)
     {
-        if (!BlockingCalls.IsOn || _blocking is null || OutsideProxy.Way(endpoint).Length > 0)
+        if (!BlockingCalls.IsEnabled || _blocking is null || OutsideProxy.ErrorHint(endpoint).Length > 0)
         {
             return Http.SendAsync(request, timer.Token);
         }

@@ -29,21 +29,21 @@ internal sealed partial class Rebuild(
 {
     private readonly TaskCompletionSource _termKnown = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly CancellationTokenSource _stopping = new();
-    private volatile bool _isOver = storage.RebuildReason is null;
+    private volatile bool _isComplete = storage.RebuildReason is null;
     private volatile bool _isNew = storage.IsNew;
     private long _lostUpTo = storage.RebuildReason is null && !storage.IsNew ? 0 : long.MaxValue;
     private Task _running = Task.CompletedTask;
 
     /// <summary>Whether the rebuild is complete or was not needed: this node has all that it acknowledged.</summary>
-    public bool IsOver => _isOver;
+    public bool IsComplete => _isComplete;
 
     /// <summary>
     /// Whether the node started with an empty folder, and it is still unknown whether it ever acknowledged anything.
     /// </summary>
     public bool IsNew => _isNew;
 
-    /// <summary><see cref="IsOver"/> and <see cref="IsNew"/> combined, for elections.</summary>
-    public DiskState Disk => (_isOver, _isNew) switch
+    /// <summary><see cref="IsComplete"/> and <see cref="IsNew"/> combined, for elections.</summary>
+    public DiskState Disk => (_isComplete, _isNew) switch
     {
         (false, _) => DiskState.Rebuilding,
         (_, true) => DiskState.New,
@@ -62,7 +62,7 @@ internal sealed partial class Rebuild(
     public Task TermKnown => _termKnown.Task;
 
     /// <summary>Why the node is being rebuilt; null when it is not.</summary>
-    public string? Reason => _isOver ? null : storage.RebuildReason;
+    public string? Reason => _isComplete ? null : storage.RebuildReason;
 
     /// <summary>
     /// The revision up to which the node may have acknowledged data that it no longer has, other than the rows; 0 for
@@ -75,16 +75,16 @@ internal sealed partial class Rebuild(
     /// <summary>Starts to catch up in the background, if the node is being rebuilt or is new.</summary>
     public void Start()
     {
-        if (!_isOver)
+        if (!_isComplete)
         {
             Log.Begun(logger, storage.RebuildReason!);
             _running = BackgroundTasks.WatchAsync(
-                "rebuild", OnFailure.EndNode, RunAsync(ComeBackAsync, _stopping.Token));
+                "rebuild", OnFailure.EndNode, RunAsync(RebuildAsync, _stopping.Token));
         }
         else if (_isNew)
         {
             _running = BackgroundTasks.WatchAsync(
-                "rebuild", OnFailure.EndNode, RunAsync(GrowUpAsync, _stopping.Token));
+                "rebuild", OnFailure.EndNode, RunAsync(CatchUpAsNewNodeAsync, _stopping.Token));
         }
     }
 
@@ -92,7 +92,7 @@ internal sealed partial class Rebuild(
     /// Ends the state of being new. Called before the node votes in a cluster that is bootstrapping, or when it has
     /// caught up.
     /// </summary>
-    public void Found()
+    public void MarkEstablished()
     {
         if (_isNew)
         {
@@ -131,7 +131,7 @@ internal sealed partial class Rebuild(
         }
     }
 
-    private async Task ComeBackAsync(CancellationToken token)
+    private async Task RebuildAsync(CancellationToken token)
     {
         while (!await HasCaughtUpAsync(token).ConfigureAwait(false))
         {
@@ -139,12 +139,12 @@ internal sealed partial class Rebuild(
 
         Volatile.Write(ref _lostUpTo, storage.Applied.Revision);
         storage.EndRebuild();
-        _isOver = true;
+        _isComplete = true;
         await raft.RevertToNormalModeAsync(token).ConfigureAwait(false);
         Log.Ended(logger, progress.Applied.Reached);
     }
 
-    private async Task GrowUpAsync(CancellationToken token)
+    private async Task CatchUpAsNewNodeAsync(CancellationToken token)
     {
         while (_isNew && !await HasCaughtUpAsync(token).ConfigureAwait(false))
         {
@@ -152,7 +152,7 @@ internal sealed partial class Rebuild(
 
         if (_isNew)
         {
-            Found();
+            MarkEstablished();
             Log.Grown(logger, progress.Applied.Reached);
         }
     }
@@ -161,7 +161,7 @@ internal sealed partial class Rebuild(
     {
         var leader = await leaders.WaitAsync(token).ConfigureAwait(false);
         if (peers.Find(leader.Id) is not { Link: { } link } peer
-            || await FollowerReadIndex.AskAsync(link, token).ConfigureAwait(false) is not { } readIndex
+            || await FollowerReadIndex.GetAsync(link, token).ConfigureAwait(false) is not { } readIndex
             || !await LearnTermAsync(peer, token).ConfigureAwait(false))
         {
             await leaders.WaitForChangeAsync(leader, options.HeartbeatInterval, token).ConfigureAwait(false);
@@ -173,7 +173,7 @@ internal sealed partial class Rebuild(
         try
         {
             await progress.Applied.WaitAsync(readIndex.LastIndex, expiry.Token).ConfigureAwait(false);
-            Persistent.StandBy(leader.Id); // Its vote in this term may be forgotten, too.
+            Persistent.AssumeVotedFor(leader.Id); // Its vote in this term may be forgotten, too.
             return true;
         }
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
@@ -195,8 +195,8 @@ internal sealed partial class Rebuild(
             return true;
         }
 
-        var question = new VoteRequest(VoteKind.Before, raft.Term, 0, 0);
-        if (await leader.AskVoterAsync(question, static () => true, token).ConfigureAwait(false) is not { } reply)
+        var request = new VoteRequest(VoteKind.Before, raft.Term, 0, 0);
+        if (await leader.RequestVoteAsync(request, static () => true, token).ConfigureAwait(false) is not { } reply)
         {
             return false;
         }

@@ -20,7 +20,7 @@ internal sealed partial class SnapshotInstall(
     /// <summary>
     /// Whether this node has already applied this position, or has its entry in the log, and so needs no snapshot.
     /// </summary>
-    public bool Has(LogPlace place) => machine.Applied.Index >= place.Index || log.TermAt(place.Index) == place.Term;
+    public bool Has(LogPlace position) => machine.Applied.Index >= position.Index || log.TermAt(position.Index) == position.Term;
 
     /// <summary>Verifies and installs the snapshot.</summary>
     /// <returns>Why the snapshot can't be installed; null when this node has reached its position.</returns>
@@ -28,9 +28,9 @@ internal sealed partial class SnapshotInstall(
     {
         var position = incoming.Manifest.Position;
         // Verification reads the whole snapshot, so it must not run on a thread that others wait for.
-        if (await Task.Run(() => Flaw(incoming)).ConfigureAwait(false) is { } flaw)
+        if (await Task.Run(() => FindDefect(incoming)).ConfigureAwait(false) is { } defect)
         {
-            return flaw;
+            return defect;
         }
 
         using var pause = await applying.PauseAsync().ConfigureAwait(false);
@@ -38,21 +38,21 @@ internal sealed partial class SnapshotInstall(
         {
             if (Has(new LogPlace(position.Index, position.Term)))
             {
-                folders.Forget();
+                folders.DiscardIncoming();
                 return null;
             }
 
             // Store the configuration first. It is committed, so a node can safely use it even before it has the rows.
-            configurations.Trust(incoming.Manifest.Configuration);
+            configurations.StoreCommitted(incoming.Manifest.Configuration);
             var before = folders.Current;
             folders.SwitchToReceived();
-            var left = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-            machine.SwitchTo(folders.Current, left.SetResult);
+            var released = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            machine.SwitchTo(folders.Current, released.SetResult);
             using (await raft.HoldAppendsAsync().ConfigureAwait(false))
             {
                 if (folders.Pointer.IsLogBehind(log))
                 {
-                    await log.BeginAnewAsync(position.Index, position.Term).ConfigureAwait(false);
+                    await log.ResetAsync(position.Index, position.Term).ConfigureAwait(false);
                 }
 
                 progress.Install(position.Index);
@@ -61,8 +61,8 @@ internal sealed partial class SnapshotInstall(
 
             await raft.Adopt().ConfigureAwait(false);
 
-            var removal = RemoveAsync(before, left.Task);
-            if (left.Task.IsCompleted)
+            var removal = RemoveAsync(before, released.Task);
+            if (released.Task.IsCompleted)
             {
                 await removal.ConfigureAwait(false);
             }
@@ -79,16 +79,16 @@ internal sealed partial class SnapshotInstall(
         }
     }
 
-    private async Task RemoveAsync(string folder, Task left)
+    private async Task RemoveAsync(string folder, Task released)
     {
         try
         {
-            await folders.RemoveWhenLeftAsync(folder, left).ConfigureAwait(false);
+            await folders.RemoveWhenReleasedAsync(folder, released).ConfigureAwait(false);
         }
-        catch (DiskException kept)
+        catch (DiskException failure)
         {
             // The old rows only occupy disk space until the next start.
-            Log.OldRowsLeft(logger, folder, kept.Message);
+            Log.OldRowsLeft(logger, folder, failure.Message);
         }
     }
 
@@ -96,7 +96,7 @@ internal sealed partial class SnapshotInstall(
     /// Has RocksDB verify the whole snapshot before it is used, and returns the error or null. A block that was
     /// corrupted on the sender's disk or on this one would otherwise be found long after the intact rows are gone.
     /// </summary>
-    private static string? Flaw(IncomingSnapshot incoming)
+    private static string? FindDefect(IncomingSnapshot incoming)
     {
         try
         {
@@ -106,9 +106,9 @@ internal sealed partial class SnapshotInstall(
                 : $"its rows stand at entry {found.Index} with state hash {found.StateHash}, and it was announced at entry "
                     + $"{incoming.Manifest.Position.Index} with {incoming.Manifest.Position.StateHash}";
         }
-        catch (StorageException unfit) when (unfit.Fault is StorageFault.Corrupt or StorageFault.NewerFormat)
+        catch (StorageException invalid) when (invalid.Fault is StorageFault.Corrupt or StorageFault.NewerFormat)
         {
-            return unfit.Message;
+            return invalid.Message;
         }
     }
 

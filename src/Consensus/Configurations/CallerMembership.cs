@@ -24,11 +24,11 @@ internal sealed class CallerMembership(ConfigurationStore configurations, IRaftL
 
     /// <summary>Determines a caller's membership status.</summary>
     /// <param name="caller">Its name.</param>
-    /// <param name="knows">The index of the newest configuration it knows.</param>
-    public CallerStanding Of(string caller, long knows)
+    /// <param name="knownIndex">The index of the newest configuration it knows.</param>
+    public CallerStanding Of(string caller, long knownIndex)
     {
         var newest = configurations.Newest(log);
-        if (knows > newest.Index || newest.Configuration.Find(caller) is not null)
+        if (knownIndex > newest.Index || newest.Configuration.Find(caller) is not null)
         {
             return new CallerStanding.Answered();
         }
@@ -40,7 +40,7 @@ internal sealed class CallerMembership(ConfigurationStore configurations, IRaftL
 return new CallerStanding.Answered();
 }
 
-if (committed.Index > 0 && knows <= committed.Index)
+if (committed.Index > 0 && knownIndex <= committed.Index)
 {
 return new CallerStanding.Removed(committed);
 }

@@ -40,7 +40,7 @@ internal static class ConfigurationCodec
             bytes.Add((byte)member.Role);
             bytes.Add((byte)member.Promotion);
             Add(bytes, member.Id);
-            Add(bytes, Addresses.Show(member.Member.Url));
+            Add(bytes, Addresses.Format(member.Member.Url));
             Add(bytes, member.Member.Peer.ToString());
         }
 

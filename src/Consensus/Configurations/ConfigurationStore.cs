@@ -66,7 +66,7 @@ _stop = stop;
         SmallFile.Replace(disk, Path.Combine(data, FileName), Encode([only]));
 
     /// <summary>Sets the initial configuration of a new cluster, unless the disk already has one.</summary>
-    public void Begin(ConfigurationAt initial)
+    public void Initialize(ConfigurationAt initial)
     {
         lock (_gate)
         {
@@ -100,14 +100,14 @@ _stop = stop;
     /// <summary>
     /// Stores a configuration whose entry is about to be appended to the log. It is on disk when this returns.
     /// </summary>
-    public void Expect(ConfigurationAt coming)
+    public void StorePending(ConfigurationAt pending)
     {
         lock (_gate)
         {
             // A node that received a later configuration when it joined is also sent the earlier ones as it catches up.
-            if (coming.Index > _known[0].Index && !_known.Any(other => other.Index == coming.Index && other.Term == coming.Term))
+            if (pending.Index > _known[0].Index && !_known.Any(other => other.Index == pending.Index && other.Term == pending.Term))
             {
-                Write([.. _known.Append(coming).OrderBy(other => other.Index).ThenBy(other => other.Term)]);
+                Write([.. _known.Append(pending).OrderBy(other => other.Index).ThenBy(other => other.Term)]);
             }
         }
     }
@@ -116,7 +116,7 @@ _stop = stop;
     /// Stores a committed configuration that came from outside the log: with a snapshot, or when the node joined. It is
     /// on disk when this returns.
     /// </summary>
-    public void Trust(ConfigurationAt committed)
+    public void StoreCommitted(ConfigurationAt committed)
     {
         lock (_gate)
         {
@@ -131,7 +131,7 @@ _stop = stop;
     /// Called before the log is compacted up to a committed entry. Of the configurations up to that entry, only the
     /// last one is kept.
     /// </summary>
-    public void BeforeCut(IRaftLog log, long committed)
+    public void BeforeCompaction(IRaftLog log, long committed)
     {
         lock (_gate)
         {

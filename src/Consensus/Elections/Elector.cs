@@ -26,26 +26,26 @@ internal sealed partial class Elector(
     /// A vote is retried, because a leader's own heartbeat round may confirm its leadership just as it is asked to step
     /// down.
     /// </summary>
-    private const int MostTries = 5;
+    private const int MaxTries = 5;
 
-    private static readonly TimeSpan _shortestWait = TimeSpan.FromMilliseconds(1);
+    private static readonly TimeSpan _minWait = TimeSpan.FromMilliseconds(1);
 
     private readonly CancellationTokenSource _stopping = new();
 
     // The lock guards the rules, their polls, and the fields below.
     private readonly Lock _gate = new();
     private ITimer? _timer;
-    private Poll? _asked;
+    private Poll? _currentPoll;
     private (long Term, TaskCompletionSource<string[]> Votes)? _election;
-    private Task _standing = Task.CompletedTask;
+    private Task _campaigning = Task.CompletedTask;
     private Task _steppingDown = Task.CompletedTask;
-    private string _lastAnswers = "";
+    private string _lastResponses = "";
 
     /// <inheritdoc cref="ElectionRules.IsDrained"/>
     public bool IsDrained
     {
         get => rules.IsDrained;
-        set => Tell(() => rules.IsDrained = value);
+        set => Locked(() => rules.IsDrained = value);
     }
 
     /// <summary>
@@ -53,11 +53,11 @@ internal sealed partial class Elector(
     /// </summary>
     public Func<VoteFloor>? Floor { private get; set; }
 
-    /// <inheritdoc cref="ElectionRules.Refusal"/>
-    public string? Refusal => Tell(() => rules.Refusal(View));
+    /// <inheritdoc cref="ElectionRules.Rejection"/>
+    public string? Rejection => Locked(() => rules.Rejection(View));
 
     /// <summary>The last responses of the other voters, as text for operators.</summary>
-    public string LastAnswers => Tell(() => _lastAnswers);
+    public string LastResponses => Locked(() => _lastResponses);
 
     private NodeView View
     {
@@ -75,7 +75,7 @@ internal sealed partial class Elector(
                 Floor = Floor?.Invoke(),
                 Voters = peers.VoterNames,
                 LastLeader = contact.Last,
-                HeardAt = contact.HeardAt,
+                LastContactAt = contact.LastContactAt,
             };
         }
     }
@@ -83,27 +83,27 @@ internal sealed partial class Elector(
     /// <summary>Starts to monitor the leader.</summary>
     public void Start()
     {
-        Tell(() => _timer = time.CreateTimer(_ => Look(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan));
-        Look();
+        Locked(() => _timer = time.CreateTimer(_ => Evaluate(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan));
+        Evaluate();
     }
 
     /// <summary>
     /// Takes the steps that the rules require, until they say to wait. Called after any change of state.
     /// </summary>
-    public void Look()
+    public void Evaluate()
     {
         // Forgetting a leader calls this method again while the lock is held.
         while (!_gate.IsHeldByCurrentThread && NextPoll() is { } poll)
         {
-            Ask(poll);
+            SendPoll(poll);
         }
     }
 
     /// <summary>Records that an operator wants this node to campaign, or no longer does.</summary>
-    public void Call(bool isCalled)
+    public void RequestCampaign(bool isCalled)
     {
-        Tell(() => rules.IsCalled = isCalled);
-        Look();
+        Locked(() => rules.IsCampaignRequested = isCalled);
+        Evaluate();
     }
 
     /// <inheritdoc cref="ElectionRules.LeaderGone"/>
@@ -114,15 +114,15 @@ internal sealed partial class Elector(
             rules.LeaderGone(leader, View, contact.Now);
         }
 
-        Look();
+        Evaluate();
     }
 
-    /// <inheritdoc cref="IPeerDuties.TakeOverAsync"/>
+    /// <inheritdoc cref="IPeerHandler.TakeOverAsync"/>
     public async ValueTask<string?> TakeOverAsync(long term, CancellationToken token)
     {
-        if (Tell(() => rules.Order(term, View, contact.Now)) is { } refusal)
+        if (Locked(() => rules.AcceptTakeOver(term, View, contact.Now)) is { } rejection)
         {
-            return refusal;
+            return rejection;
         }
 
         measures.Elections.Add();
@@ -130,18 +130,18 @@ internal sealed partial class Elector(
         return null;
     }
 
-    /// <inheritdoc cref="IPeerDuties.VoteAsync"/>
-    public async ValueTask<VoteReply> AnswerAsync(string candidate, VoteRequest request, CancellationToken token)
+    /// <inheritdoc cref="IPeerHandler.VoteAsync"/>
+    public async ValueTask<VoteReply> RespondAsync(string candidate, VoteRequest request, CancellationToken token)
     {
         for (var tries = 1; ; tries++)
         {
-            var verdict = Tell(() => rules.Answer(request, View, contact.Now));
+            var verdict = Locked(() => rules.Respond(request, View, contact.Now));
             if (verdict != Verdict.Vote)
             {
                 return Reply(raft.Term, verdict == Verdict.Agree);
             }
 
-            raft.ForgetHearing();
+            raft.ForgetLeaderContact();
             var vote = await raft.OnVoteAsync(candidate, request.Term, request.LastIndex, request.LastTerm, token)
                 .ConfigureAwait(false);
             if (vote.Value)
@@ -152,7 +152,7 @@ internal sealed partial class Elector(
                 }
             }
 
-            if (vote.Value || raft.Term >= request.Term || tries == MostTries)
+            if (vote.Value || raft.Term >= request.Term || tries == MaxTries)
             {
                 return Reply(vote.Term, vote.Value);
             }
@@ -160,10 +160,10 @@ internal sealed partial class Elector(
     }
 
     /// <inheritdoc/>
-    public bool IsCleared(long term) => Tell(() => raft.Term == term && rules.IsCleared(View, contact.Now));
+    public bool IsCleared(long term) => Locked(() => raft.Term == term && rules.IsCleared(View, contact.Now));
 
     /// <inheritdoc/>
-    public Task<string[]> CanvassAsync(long term)
+    public Task<string[]> CollectVotesAsync(long term)
     {
         Poll poll;
         var votes = new TaskCompletionSource<string[]>(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -181,23 +181,23 @@ internal sealed partial class Elector(
 
             _election?.Votes.TrySetResult([]);
             _election = (term, votes);
-            _asked = poll = rules.BeginElection(term, View, contact.Now);
+            _currentPoll = poll = rules.BeginElection(term, View, contact.Now);
         }
 
-        Ask(poll);
-        Look();
+        SendPoll(poll);
+        Evaluate();
         return votes.Task;
     }
 
     /// <inheritdoc/>
-    public void Outdated(long term)
+    public void OnLaterTerm(long term)
     {
         lock (_gate)
         {
             // Step down on another thread, because the caller may be a heartbeat round of the leadership that must end.
             if (_timer is not null && _steppingDown.IsCompleted)
             {
-                _steppingDown = Begin(() => raft.StepDownAsync(term));
+                _steppingDown = StartChange(() => raft.StepDownAsync(term));
             }
         }
     }
@@ -213,13 +213,13 @@ internal sealed partial class Elector(
         }
 
         await _stopping.CancelAsync().ConfigureAwait(false);
-        await Task.WhenAll(_standing, _steppingDown).ConfigureAwait(false);
+        await Task.WhenAll(_campaigning, _steppingDown).ConfigureAwait(false);
     }
 
     private static VoteReply Reply(long term, bool isYes) =>
         new(term, (byte)(isYes ? PreVoteResult.Accepted : PreVoteResult.RejectedByFollower));
 
-    private T Tell<T>(Func<T> call)
+    private T Locked<T>(Func<T> call)
     {
         lock (_gate)
         {
@@ -238,17 +238,17 @@ internal sealed partial class Elector(
                 switch (rules.Next(view, contact.Now))
                 {
                     case Step.Wait wait:
-                        _timer.Change(wait.For + _shortestWait, Timeout.InfiniteTimeSpan);
+                        _timer.Change(wait.For + _minWait, Timeout.InfiniteTimeSpan);
                         return null;
                     case Step.ForgetLeader:
                         raft.ForgetLeader();
                         break;
                     case Step.Ask { Poll: var poll }:
                         Announce(poll.Kind == PollKind.PreVote, view);
-                        return _asked = poll;
-                    case Step.Stand { ClearedBy: var poll } when _standing.IsCompleted:
+                        return _currentPoll = poll;
+                    case Step.Stand { ClearedBy: var poll } when _campaigning.IsCompleted:
                         Announce(poll.Kind == PollKind.RollCall, view);
-                        _standing = Begin(() => raft.StandAsync(poll.Request.Term, _stopping.Token));
+                        _campaigning = StartChange(() => raft.CampaignAsync(poll.Request.Term, _stopping.Token));
                         break;
                     case Step.Count count:
                         _election?.Votes.TrySetResult(count.Votes);
@@ -260,7 +260,7 @@ internal sealed partial class Elector(
         }
     }
 
-    private Task Begin(Func<Task> change) =>
+    private Task StartChange(Func<Task> change) =>
         BackgroundTasks.WatchAsync("election", OnFailure.EndNode, Task.Run(() => ChangeAsync(change)));
 
     private async Task ChangeAsync(Func<Task> change)
@@ -268,7 +268,7 @@ internal sealed partial class Elector(
         try
         {
             await change().ConfigureAwait(false);
-            Look();
+            Evaluate();
         }
         catch (Exception ended) when (ended is OperationCanceledException or LogFailedException)
         {
@@ -276,28 +276,28 @@ internal sealed partial class Elector(
         }
     }
 
-    private void Ask(Poll poll)
+    private void SendPoll(Poll poll)
     {
         foreach (var voter in poll.Others)
         {
-            BackgroundTasks.Forget("vote request", OnFailure.EndNode, AskAsync(poll, voter));
+            BackgroundTasks.Forget("vote request", OnFailure.EndNode, PollVoterAsync(poll, voter));
         }
     }
 
-    private async Task AskAsync(Poll poll, string voter)
+    private async Task PollVoterAsync(Poll poll, string voter)
     {
         var ballot = Ballot.Unreachable;
         try
         {
             // Requests must not pile up for a voter that hangs, so a later poll replaces them.
             if (peers.Find(voter) is { } peer
-                && await peer.AskVoterAsync(poll.Request, () => Tell(() => _asked == poll), _stopping.Token)
+                && await peer.RequestVoteAsync(poll.Request, () => Locked(() => _currentPoll == poll), _stopping.Token)
                     .ConfigureAwait(false) is { } reply)
             {
-                ballot = reply.Answer == (byte)PreVoteResult.Accepted ? Ballot.Yes : Ballot.No;
+                ballot = reply.Response == (byte)PreVoteResult.Accepted ? Ballot.Yes : Ballot.No;
                 if (poll.Request.Kind != VoteKind.Before && reply.Term > poll.Request.Term)
                 {
-                    Outdated(reply.Term);
+                    OnLaterTerm(reply.Term);
                 }
             }
         }
@@ -309,15 +309,15 @@ internal sealed partial class Elector(
         lock (_gate)
         {
             poll.Add(voter, ballot);
-            _lastAnswers = _asked == poll ? poll.Answers : _lastAnswers;
+            _lastResponses = _currentPoll == poll ? poll.Responses : _lastResponses;
         }
 
-        Look();
+        Evaluate();
     }
 
-    private void Announce(bool isNews, in NodeView view)
+    private void Announce(bool isNewCampaign, in NodeView view)
     {
-        if (!isNews)
+        if (!isNewCampaign)
         {
             return;
         }

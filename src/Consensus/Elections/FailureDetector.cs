@@ -9,39 +9,39 @@ namespace RaftCluster.Node.Consensus.Elections;
 /// connection can break for many reasons, and a silent address may still have a leader behind it.
 /// </summary>
 internal sealed partial class FailureDetector(
-    LeaderContact contact, PeerTable peers, ConsensusOptions options, Action<string> found, TimeProvider time,
+    LeaderContact contact, PeerTable peers, ConsensusOptions options, Action<string> onLeaderGone, TimeProvider time,
     ILogger logger)
     : IDisposable
 {
     /// <summary>The pause between probes. A process that is exiting still accepts connections for a moment.</summary>
-    private static readonly TimeSpan _between = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan _probeInterval = TimeSpan.FromMilliseconds(10);
 
-    private static readonly TimeSpan _longestTry = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan _probeTimeout = TimeSpan.FromMilliseconds(250);
 
     private readonly CancellationTokenSource _stopping = new();
 
     /// <summary>Called when a node's replication connection has closed. Probes that node if it is the leader.</summary>
-    public void Look(string other)
+    public void OnDisconnected(string other)
     {
         if (contact.Last == other && peers.Find(other) is { Link: { } link } peer)
         {
-            BackgroundTasks.Forget("failure detector", OnFailure.EndNode, LookAsync(peer.Member, link));
+            BackgroundTasks.Forget("failure detector", OnFailure.EndNode, ProbeAsync(peer.Member, link));
         }
     }
 
     /// <inheritdoc/>
     public void Dispose() => _stopping.Cancel();
 
-    private async Task LookAsync(Member leader, IPeerLink link)
+    private async Task ProbeAsync(Member leader, IPeerLink link)
     {
         try
         {
             // After an election timeout, the ordinary timer detects the failure.
             using var limit = new CancellationTokenSource(options.ElectionTimeout, time);
             using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, _stopping.Token);
-            while (await IsUnsureAsync(leader, link, either.Token).ConfigureAwait(false))
+            while (await IsInconclusiveAsync(leader, link, either.Token).ConfigureAwait(false))
             {
-                await Task.Delay(_between, time, either.Token).ConfigureAwait(false);
+                await Task.Delay(_probeInterval, time, either.Token).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException)
@@ -50,10 +50,10 @@ internal sealed partial class FailureDetector(
         }
     }
 
-    private async Task<bool> IsUnsureAsync(Member leader, IPeerLink link, CancellationToken token)
+    private async Task<bool> IsInconclusiveAsync(Member leader, IPeerLink link, CancellationToken token)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(token);
-        limit.CancelAfter(_longestTry);
+        limit.CancelAfter(_probeTimeout);
         try
         {
             // A node that responds without confirming its leadership may be exiting, or may have restarted.
@@ -66,13 +66,13 @@ internal sealed partial class FailureDetector(
         }
         catch (PeerUnavailableException lost)
         {
-            if (!lost.IsRefused || contact.Last != leader.Id)
+            if (!lost.IsRejected || contact.Last != leader.Id)
             {
                 return contact.Last == leader.Id;
             }
 
             Log.Gone(logger, leader.Id, leader.Peer.ToString());
-            found(leader.Id);
+            onLeaderGone(leader.Id);
             return false;
         }
     }

@@ -23,7 +23,7 @@ namespace RaftCluster.Node.Consensus.Elections;
 internal sealed class HandOver(
     RaftNode raft, IRaftLog log, IReadOnlyList<PeerMember> peers, Proposer proposer, LeaderWatch leaders, Func<long> leaderTerm, ConsensusOptions options)
 {
-    private readonly AsyncLock _one = new();
+    private readonly AsyncLock _transferLock = new();
     private readonly ConditionalWeakTable<PeerMember, VoterMatches> _matches = [];
 
     /// <summary>Hands over to one node.</summary>
@@ -31,73 +31,73 @@ internal sealed class HandOver(
     /// <param name="cancellation">Cancels the wait for an earlier transfer, and for the successor to catch up.</param>
     public async ValueTask<LeadershipResult> ToAsync(string id, CancellationToken cancellation)
     {
-        if (peers.FirstOrDefault(peer => peer.Member.Id == id) is not { } heir)
+        if (peers.FirstOrDefault(peer => peer.Member.Id == id) is not { } successor)
         {
             return new LeadershipResult.Refused(
                 $"{id} is no voter of this cluster: {string.Join(", ", peers.Select(peer => peer.Member.Id))} are");
         }
 
-        using (await _one.TakeAsync(cancellation).ConfigureAwait(false))
+        using (await _transferLock.AcquireAsync(cancellation).ConfigureAwait(false))
         {
             if (!raft.LeadsWithCommit)
 {
 return new LeadershipResult.NotLeader();
 }
 
-if (heir.IsRemote)
+if (successor.IsRemote)
 {
-return await ToAsync(heir, cancellation).ConfigureAwait(false);
+return await ToAsync(successor, cancellation).ConfigureAwait(false);
 }
 
-return new LeadershipResult.Done(heir.Member);
+return new LeadershipResult.Done(successor.Member);
         }
     }
 
     /// <summary>Hands over to the voter with the longest log, or to the next one if that fails.</summary>
     public async ValueTask<LeadershipResult> ToAnyAsync(CancellationToken cancellation)
     {
-        using (await _one.TakeAsync(cancellation).ConfigureAwait(false))
+        using (await _transferLock.AcquireAsync(cancellation).ConfigureAwait(false))
         {
-            var refusals = new List<string>();
+            var rejections = new List<string>();
             var term = leaderTerm();
-            foreach (var heir in peers.Where(peer => peer.IsRemote).OrderByDescending(peer => IsNear(peer) ? peer.MatchIndex(term) : -1))
+            foreach (var successor in peers.Where(peer => peer.IsRemote).OrderByDescending(peer => IsReachable(peer) ? peer.MatchIndex(term) : -1))
             {
                 if (!raft.LeadsWithCommit)
                 {
                     return new LeadershipResult.NotLeader();
                 }
 
-                var result = await ToAsync(heir, cancellation).ConfigureAwait(false);
-                if (result is not LeadershipResult.Refused refused)
+                var result = await ToAsync(successor, cancellation).ConfigureAwait(false);
+                if (result is not LeadershipResult.Refused rejected)
                 {
                     return result;
                 }
 
-                refusals.Add(refused.Why);
+                rejections.Add(rejected.Why);
             }
 
-            return new LeadershipResult.Refused(refusals.Count == 0 ? "there is no other node" : string.Join("; ", refusals));
+            return new LeadershipResult.Refused(rejections.Count == 0 ? "there is no other node" : string.Join("; ", rejections));
         }
     }
 
-    private async ValueTask<LeadershipResult> ToAsync(PeerMember heir, CancellationToken cancellation)
+    private async ValueTask<LeadershipResult> ToAsync(PeerMember successor, CancellationToken cancellation)
     {
-        var id = heir.Member.Id;
+        var id = successor.Member.Id;
 var term = leaderTerm();
-        if (!IsNear(heir))
+        if (!IsReachable(successor))
         {
             return new LeadershipResult.Refused($"{id} can't be reached");
         }
 
-        if (!await HasAsync(heir, term, log.LastIndex, options.ElectionTimeout * 2, cancellation).ConfigureAwait(false))
+        if (!await WaitForMatchAsync(successor, term, log.LastIndex, options.ElectionTimeout * 2, cancellation).ConfigureAwait(false))
         {
-            return new LeadershipResult.Refused(TooFarBehind(heir, term));
+            return new LeadershipResult.Refused(TooFarBehind(successor, term));
         }
 
         proposer.Pause();
         try
         {
-            return await ToReadyAsync(heir, term).ConfigureAwait(false);
+            return await CompleteTransferAsync(successor, term).ConfigureAwait(false);
         }
         finally
         {
@@ -108,9 +108,9 @@ var term = leaderTerm();
     /// <summary>
     /// Completes the transfer while writes are paused. It can't be cancelled; each step has a timeout.
     /// </summary>
-    private async ValueTask<LeadershipResult> ToReadyAsync(PeerMember heir, long term)
+    private async ValueTask<LeadershipResult> CompleteTransferAsync(PeerMember successor, long term)
     {
-        var id = heir.Member.Id;
+        var id = successor.Member.Id;
         using var limit = new CancellationTokenSource(options.ElectionTimeout);
         try
         {
@@ -121,16 +121,16 @@ var term = leaderTerm();
             return new LeadershipResult.Refused("writes that are under way are not committed in time");
         }
 
-        if (!await HasAsync(heir, term, log.LastIndex, options.ElectionTimeout, limit.Token).ConfigureAwait(false))
+        if (!await WaitForMatchAsync(successor, term, log.LastIndex, options.ElectionTimeout, limit.Token).ConfigureAwait(false))
         {
-            return new LeadershipResult.Refused(TooFarBehind(heir, term));
+            return new LeadershipResult.Refused(TooFarBehind(successor, term));
         }
 
         try
         {
-            if (await heir.Link!.TakeOverAsync(term, CancellationToken.None).ConfigureAwait(false) is { } refusal)
+            if (await successor.Link!.TakeOverAsync(term, CancellationToken.None).ConfigureAwait(false) is { } rejection)
             {
-                return new LeadershipResult.Refused($"{id} {refusal}");
+                return new LeadershipResult.Refused($"{id} {rejection}");
             }
         }
         catch (PeerUnavailableException)
@@ -139,10 +139,10 @@ var term = leaderTerm();
             // decides.
         }
 
-        return await OutcomeAsync(heir.Member, heir.Link!).ConfigureAwait(false);
+        return await OutcomeAsync(successor.Member, successor.Link!).ConfigureAwait(false);
     }
 
-    private async ValueTask<LeadershipResult> OutcomeAsync(Member heir, IPeerLink link)
+    private async ValueTask<LeadershipResult> OutcomeAsync(Member successor, IPeerLink link)
     {
         using var limit = new CancellationTokenSource(options.ElectionTimeout);
         var self = peers.First(peer => !peer.IsRemote).Member;
@@ -150,17 +150,17 @@ var term = leaderTerm();
         {
             await leaders.WaitForChangeAsync(self, options.ElectionTimeout, limit.Token).ConfigureAwait(false);
             var leader = await leaders.WaitAsync(limit.Token).ConfigureAwait(false);
-            if (leader != heir)
+            if (leader != successor)
             {
-                return new LeadershipResult.Refused($"{heir.Id} did not take over in time, and {leader.Id} leads");
+                return new LeadershipResult.Refused($"{successor.Id} did not take over in time, and {leader.Id} leads");
             }
 
-            await ServesAsync(link, limit.Token).ConfigureAwait(false);
-            return new LeadershipResult.Done(heir);
+            await WaitUntilServingAsync(link, limit.Token).ConfigureAwait(false);
+            return new LeadershipResult.Done(successor);
         }
         catch (OperationCanceledException)
         {
-            return new LeadershipResult.Refused($"{heir.Id} stood for election, and no node was elected in time");
+            return new LeadershipResult.Refused($"{successor.Id} stood for election, and no node was elected in time");
         }
     }
 
@@ -168,11 +168,11 @@ var term = leaderTerm();
     /// Waits until the elected successor can serve requests. A leader that can confirm a read index has committed an
     /// entry of its own term.
     /// </summary>
-    private static async ValueTask ServesAsync(IPeerLink link, CancellationToken limit)
+    private static async ValueTask WaitUntilServingAsync(IPeerLink link, CancellationToken limit)
     {
         try
         {
-            await FollowerReadIndex.AskAsync(link, limit).ConfigureAwait(false);
+            await FollowerReadIndex.GetAsync(link, limit).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
@@ -180,17 +180,17 @@ var term = leaderTerm();
         }
     }
 
-    private async ValueTask<bool> HasAsync(PeerMember heir, long term, long index, TimeSpan atMost, CancellationToken cancellation)
+    private async ValueTask<bool> WaitForMatchAsync(PeerMember successor, long term, long index, TimeSpan timeout, CancellationToken cancellation)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(atMost);
-        return await _matches.GetValue(heir, peer => new VoterMatches([peer], leaderTerm)).WaitAsync(term, index, limit.Token).ConfigureAwait(false);
+        limit.CancelAfter(timeout);
+        return await _matches.GetValue(successor, peer => new VoterMatches([peer], leaderTerm)).WaitAsync(term, index, limit.Token).ConfigureAwait(false);
     }
 
-    private string TooFarBehind(PeerMember heir, long term) =>
-        heir.MatchIndex(term) is var match and > 0
-            ? $"{heir.Member.Id} is {log.LastIndex - match} entries behind"
-            : $"{heir.Member.Id} has not confirmed anything to this leader";
+    private string TooFarBehind(PeerMember successor, long term) =>
+        successor.MatchIndex(term) is var match and > 0
+            ? $"{successor.Member.Id} is {log.LastIndex - match} entries behind"
+            : $"{successor.Member.Id} has not confirmed anything to this leader";
 
-    private bool IsNear(PeerMember peer) => peer.LastContact < options.ElectionTimeout * 2;
+    private bool IsReachable(PeerMember peer) => peer.LastContact < options.ElectionTimeout * 2;
 }

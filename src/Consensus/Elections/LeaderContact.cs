@@ -8,49 +8,49 @@ namespace RaftCluster.Node.Consensus.Elections;
 /// <param name="time">The clock.</param>
 internal sealed class LeaderContact(TimeProvider time)
 {
-    private readonly long _begunAt = time.GetTimestamp();
-    private int _atWork;
-    private long _heardAt;
+    private readonly long _startedAt = time.GetTimestamp();
+    private int _requestsInProgress;
+    private long _lastContactAt;
     private string? _last;
 
     /// <summary>The name of the leader that this node last heard from; null if there was none.</summary>
     public string? Last => Volatile.Read(ref _last);
 
     /// <summary>The time since the node started.</summary>
-    public TimeSpan Now => time.GetElapsedTime(_begunAt);
+    public TimeSpan Now => time.GetElapsedTime(_startedAt);
 
     /// <summary>
     /// The time of the last contact with a leader, counted from the node's start; null if there was none.
     /// </summary>
-    public TimeSpan? HeardAt
+    public TimeSpan? LastContactAt
     {
         get
         {
-            if (Volatile.Read(ref _atWork) > 0)
+            if (Volatile.Read(ref _requestsInProgress) > 0)
             {
                 return Now;
             }
 
-            return Last is null ? null : time.GetElapsedTime(_begunAt, Volatile.Read(ref _heardAt));
+            return Last is null ? null : time.GetElapsedTime(_startedAt, Volatile.Read(ref _lastContactAt));
         }
     }
 
     /// <summary>The time since the last contact with a leader; null if there was none.</summary>
-    public TimeSpan? Heard => HeardAt is { } at ? Now - at : null;
+    public TimeSpan? SinceLastContact => LastContactAt is { } at ? Now - at : null;
 
     /// <summary>Called when a leader's request arrives.</summary>
-    public void Begin() => Interlocked.Increment(ref _atWork);
+    public void BeginRequest() => Interlocked.Increment(ref _requestsInProgress);
 
     /// <summary>Called when the request has been processed.</summary>
     /// <param name="leader">The sender; null when the request was rejected because of its old term.</param>
-    public void End(string? leader)
+    public void EndRequest(string? leader)
     {
         if (leader is not null)
         {
-            Volatile.Write(ref _heardAt, time.GetTimestamp());
+            Volatile.Write(ref _lastContactAt, time.GetTimestamp());
             Volatile.Write(ref _last, leader);
         }
 
-        Interlocked.Decrement(ref _atWork);
+        Interlocked.Decrement(ref _requestsInProgress);
     }
 }

@@ -43,11 +43,11 @@ internal sealed partial class LeadershipChanges(
             : await handOver.ToAsync(to, cancellation).ConfigureAwait(false);
         switch (result)
         {
-            case LeadershipResult.Done { Leader: { } heir } when heir.Id != options.Self.Id:
-                Log.HandedOver(logger, term, heir.Id);
+            case LeadershipResult.Done { Leader: { } successor } when successor.Id != options.Self.Id:
+                Log.HandedOver(logger, term, successor.Id);
                 break;
-            case LeadershipResult.Refused refused:
-                Log.NotHandedOver(logger, term, refused.Why);
+            case LeadershipResult.Refused rejected:
+                Log.NotHandedOver(logger, term, rejected.Why);
                 break;
         }
 
@@ -64,17 +64,17 @@ internal sealed partial class LeadershipChanges(
                 : new LeadershipResult.Refused($"{alive.Id} leads, and proved it: it can hand over");
         }
 
-        if (elector.Refusal is { } refusal)
+        if (elector.Rejection is { } rejection)
         {
-            return new LeadershipResult.Refused($"{options.Self.Id} {refusal}");
+            return new LeadershipResult.Refused($"{options.Self.Id} {rejection}");
         }
 
         try
         {
             while (true)
             {
-                elector.Call(true);
-                await known.Watch.WaitForChangeAsync(null, ElectionRules.TurnOf(options.ElectionTimeout), cancellation)
+                elector.RequestCampaign(true);
+                await known.Watch.WaitForChangeAsync(null, ElectionRules.SlotOf(options.ElectionTimeout), cancellation)
                     .ConfigureAwait(false);
                 if (known.Leader is { } leader)
                 {
@@ -86,20 +86,20 @@ internal sealed partial class LeadershipChanges(
         }
         catch (OperationCanceledException)
         {
-            var answers = elector.LastAnswers;
+            var responses = elector.LastResponses;
             return new LeadershipResult.Refused(
-                $"{options.Self.Id} was not elected{(answers.Length > 0 ? $": {answers}" : "")}");
+                $"{options.Self.Id} was not elected{(responses.Length > 0 ? $": {responses}" : "")}");
         }
         finally
         {
-            elector.Call(false);
+            elector.RequestCampaign(false);
         }
     }
 
     /// <inheritdoc cref="ILeadership.DrainAsync"/>
     public async ValueTask<LeadershipResult> DrainAsync(bool drained, CancellationToken cancellation)
     {
-        using (await _drains.TakeAsync(cancellation).ConfigureAwait(false))
+        using (await _drains.AcquireAsync(cancellation).ConfigureAwait(false))
         {
             if (elector.IsDrained != drained)
             {
@@ -110,11 +110,11 @@ internal sealed partial class LeadershipChanges(
                 Log.Drained(logger, drained ? "drained: it avoids leadership" : "no longer drained");
             }
 
-            if (drained && await HandOverAsync(null, cancellation).ConfigureAwait(false) is LeadershipResult.Refused refused)
+            if (drained && await HandOverAsync(null, cancellation).ConfigureAwait(false) is LeadershipResult.Refused rejected)
             {
                 elector.IsDrained = false;
                 storage.IsDrained = false;
-                return new LeadershipResult.Refused($"no node can lead instead of {options.Self.Id}: {refused.Why}");
+                return new LeadershipResult.Refused($"no node can lead instead of {options.Self.Id}: {rejected.Why}");
             }
 
             return new LeadershipResult.Done(known.Leader);
@@ -149,7 +149,7 @@ internal sealed partial class LeadershipChanges(
     /// Ends the process because the row store has failed, after trying to hand over the leadership. Until then, the
     /// rows serve no worse than before.
     /// </summary>
-    public async Task FailAsync(StorageException failed, Action<int, string> stopOverRows)
+    public async Task FailAsync(StorageException failed, Action<int, string> stopOnStoreFailure)
     {
         using var expiry = new CancellationTokenSource(options.ElectionTimeout * 2, time);
         try
@@ -161,16 +161,16 @@ internal sealed partial class LeadershipChanges(
             // No node took over in time. The process ends anyway.
         }
 
-        stopOverRows(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
+        stopOnStoreFailure(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
     }
 
     /// <summary>Called when this node was elected. If it is drained, it hands over as soon as it can.</summary>
-    public void Elected()
+    public void OnElected()
     {
         if (elector.IsDrained)
         {
             _leaving = BackgroundTasks.WatchAsync(
-                "drain", OnFailure.EndNode, LeaveLeadingAsync(_leaving, _disposing.Token));
+                "drain", OnFailure.EndNode, HandOverWhileDrainedAsync(_leaving, _disposing.Token));
         }
     }
 
@@ -186,7 +186,7 @@ internal sealed partial class LeadershipChanges(
     /// </summary>
     /// <param name="before">This method's task from an earlier term.</param>
     /// <param name="token">Cancels the attempts.</param>
-    private async Task LeaveLeadingAsync(Task before, CancellationToken token)
+    private async Task HandOverWhileDrainedAsync(Task before, CancellationToken token)
     {
         await before.ConfigureAwait(false);
         try

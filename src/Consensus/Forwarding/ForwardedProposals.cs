@@ -15,17 +15,17 @@ internal static class ForwardedProposals
     /// </returns>
     public static async ValueTask<Proposal[]?[]> ProposeAsync(Proposer proposer, ProposalBatch[] batches, TimeProvider time)
     {
-        using var limits = new Limits(time);
-        var asked = new Task<Proposal[]>[batches.Length];
+        using var timeouts = new Timeouts(time);
+        var proposals = new Task<Proposal[]>[batches.Length];
         for (var at = 0; at < batches.Length; at++)
         {
-            var limit = limits.Of(batches[at].Wait);
-            asked[at] = Task.WhenAll(batches[at].Transactions.Select(
-                transaction => proposer.ProposeAsync(transaction, Durability.Quorum, limit, held: true).AsTask()));
+            var timeout = timeouts.Of(batches[at].Wait);
+            proposals[at] = Task.WhenAll(batches[at].Transactions.Select(
+                transaction => proposer.ProposeAsync(transaction, Durability.Quorum, timeout, deferred: true).AsTask()));
         }
 
         proposer.ProposeWaiting();
-        return Array.ConvertAll(await Task.WhenAll(asked).ConfigureAwait(false), WithoutRefusalsForRoom);
+        return Array.ConvertAll(await Task.WhenAll(proposals).ConfigureAwait(false), WithoutDiskFullRejections);
     }
 
     /// <summary>
@@ -33,20 +33,20 @@ internal static class ForwardedProposals
     /// forwards the request itself, and gets the reason. A single rejected item is reported as overloaded, so it may be
     /// retried.
     /// </summary>
-    private static Proposal[]? WithoutRefusalsForRoom(Proposal[] answers)
+    private static Proposal[]? WithoutDiskFullRejections(Proposal[] responses)
     {
-        if (!Array.Exists(answers, static answer => answer is Proposal.NoRoom))
+        if (!Array.Exists(responses, static response => response is Proposal.NoRoom))
         {
-            return answers;
+            return responses;
         }
 
-        return Array.TrueForAll(answers, static answer => answer is Proposal.NoRoom)
+        return Array.TrueForAll(responses, static response => response is Proposal.NoRoom)
             ? null
-            : Array.ConvertAll(answers, static one => one is Proposal.NoRoom ? new Proposal.Overloaded() : one);
+            : Array.ConvertAll(responses, static one => one is Proposal.NoRoom ? new Proposal.Overloaded() : one);
     }
 
     /// <summary>Shares one timeout among all batches with the same wait, which is most batches of a frame.</summary>
-    private sealed class Limits(TimeProvider time) : IDisposable
+    private sealed class Timeouts(TimeProvider time) : IDisposable
     {
         private readonly Dictionary<TimeSpan, CancellationTokenSource> _sources = [];
 

@@ -7,18 +7,18 @@ namespace RaftCluster.Node.Consensus.Forwarding;
 /// that arrive meanwhile share the next one.
 /// </summary>
 /// <param name="to">The connection to the leader.</param>
-/// <param name="mostWaiting">The maximum bytes that may wait; more are rejected as overloaded.</param>
-internal sealed class ForwardingQueue(IPeerLink to, long mostWaiting)
+/// <param name="maxWaitingBytes">The maximum bytes that may wait; more are rejected as overloaded.</param>
+internal sealed class ForwardingQueue(IPeerLink to, long maxWaitingBytes)
 {
     /// <summary>
     /// The maximum bytes of transactions in a frame. A larger batch is not forwarded through this queue.
     /// </summary>
-    private const long MostPerFrame = 8 << 20;
+    private const long MaxFrameBytes = 8 << 20;
 
     private readonly Lock _gate = new();
     private readonly Queue<PendingBatch> _waiting = new();
     private long _waitingBytes;
-    private bool _underWay;
+    private bool _inFlight;
     private bool _closed;
 
     public IPeerLink To => to;
@@ -30,7 +30,7 @@ internal sealed class ForwardingQueue(IPeerLink to, long mostWaiting)
     public async ValueTask<Proposal[]?> ProposeAsync(ProposalBatch batch, CancellationToken cancellation)
     {
         var pending = new PendingBatch(batch);
-        if (pending.Bytes > MostPerFrame)
+        if (pending.Bytes > MaxFrameBytes)
         {
             return null;
         }
@@ -39,11 +39,11 @@ internal sealed class ForwardingQueue(IPeerLink to, long mostWaiting)
         {
             if (_closed)
             {
-                pending.AnswerAll(new Proposal.NotLeader());
+                pending.CompleteAll(new Proposal.NotLeader());
             }
-            else if (_waitingBytes + pending.Bytes > mostWaiting)
+            else if (_waitingBytes + pending.Bytes > maxWaitingBytes)
             {
-                pending.AnswerAll(new Proposal.Overloaded());
+                pending.CompleteAll(new Proposal.Overloaded());
             }
             else
             {
@@ -54,7 +54,7 @@ internal sealed class ForwardingQueue(IPeerLink to, long mostWaiting)
 
         Send();
         await using var registration = cancellation.UnsafeRegister(
-            static state => ((PendingBatch)state!).GiveUp(), pending).ConfigureAwait(false);
+            static state => ((PendingBatch)state!).Cancel(), pending).ConfigureAwait(false);
         return await pending.Task.ConfigureAwait(false);
     }
 
@@ -67,11 +67,11 @@ internal sealed class ForwardingQueue(IPeerLink to, long mostWaiting)
         lock (_gate)
         {
             _closed = true;
-            while (_waiting.TryDequeue(out var waits))
+            while (_waiting.TryDequeue(out var queued))
             {
-                if (waits.Take())
+                if (queued.TryMarkSent())
                 {
-                    waits.AnswerAll(new Proposal.NotLeader());
+                    queued.CompleteAll(new Proposal.NotLeader());
                 }
             }
 
@@ -91,39 +91,39 @@ internal sealed class ForwardingQueue(IPeerLink to, long mostWaiting)
     {
         lock (_gate)
         {
-            if (_underWay || _waiting.Count == 0)
+            if (_inFlight || _waiting.Count == 0)
             {
                 return null;
             }
 
             var taken = new List<PendingBatch>(_waiting.Count);
             var bytes = 0L;
-            while (_waiting.TryPeek(out var next) && (bytes == 0 || bytes + next.Bytes <= MostPerFrame))
+            while (_waiting.TryPeek(out var next) && (bytes == 0 || bytes + next.Bytes <= MaxFrameBytes))
             {
                 _waiting.Dequeue();
                 _waitingBytes -= next.Bytes;
-                if (next.Take())
+                if (next.TryMarkSent())
                 {
                     taken.Add(next);
                     bytes += next.Bytes;
                 }
             }
 
-            _underWay = taken.Count > 0;
-            return _underWay ? taken : null;
+            _inFlight = taken.Count > 0;
+            return _inFlight ? taken : null;
         }
     }
 
     private async Task SendAsync(List<PendingBatch> batches)
     {
-        Proposal[]?[]? answers = null;
+        Proposal[]?[]? responses = null;
         PeerUnavailableException? lost = null;
         var replaced = WhenReplaced();
         var isSent = !replaced.IsCancellationRequested;
         try
         {
             replaced.ThrowIfCancellationRequested();
-            answers = await to.ProposeAsync([.. batches.Select(pending => pending.Batch)], replaced)
+            responses = await to.ProposeAsync([.. batches.Select(pending => pending.Batch)], replaced)
                 .ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (replaced.IsCancellationRequested)
@@ -138,7 +138,7 @@ internal sealed class ForwardingQueue(IPeerLink to, long mostWaiting)
         {
             lock (_gate)
             {
-                _underWay = false;
+                _inFlight = false;
             }
         }
 
@@ -146,13 +146,13 @@ internal sealed class ForwardingQueue(IPeerLink to, long mostWaiting)
         Send();
         for (var at = 0; at < batches.Count; at++)
         {
-            if (answers is not null)
+            if (responses is not null)
             {
-                batches[at].TrySetResult(answers[at]);
+                batches[at].TrySetResult(responses[at]);
             }
             else if (lost!.IsSent)
             {
-                batches[at].AnswerAll(new Proposal.Unknown(lost.Message));
+                batches[at].CompleteAll(new Proposal.Unknown(lost.Message));
             }
             else
             {

@@ -11,7 +11,7 @@ internal sealed class PendingBatch(ProposalBatch batch)
 {
     private const int Waiting = 0;
     private const int Sent = 1;
-    private const int Left = 2;
+    private const int Cancelled = 2;
 
     private int _state;
 
@@ -21,21 +21,21 @@ internal sealed class PendingBatch(ProposalBatch batch)
     public long Bytes { get; } = batch.Transactions.Sum(transaction => (long)transaction.Length);
 
     /// <summary>Marks the batch as sent. Returns false if its caller has cancelled.</summary>
-    public bool Take() => Interlocked.CompareExchange(ref _state, Sent, Waiting) == Waiting;
+    public bool TryMarkSent() => Interlocked.CompareExchange(ref _state, Sent, Waiting) == Waiting;
 
     /// <summary>Ends the caller's wait. An unsent batch is rejected; the outcome of a sent one is unknown.</summary>
-    public void GiveUp()
+    public void Cancel()
     {
-        if (Interlocked.CompareExchange(ref _state, Left, Waiting) == Waiting)
+        if (Interlocked.CompareExchange(ref _state, Cancelled, Waiting) == Waiting)
         {
-            AnswerAll(new Proposal.NotLeader());
+            CompleteAll(new Proposal.NotLeader());
         }
         else
         {
-            AnswerAll(new Proposal.Unknown("the leader did not respond in time"));
+            CompleteAll(new Proposal.Unknown("the leader did not respond in time"));
         }
     }
 
     /// <summary>Completes the batch with the same result for each transaction.</summary>
-    public void AnswerAll(Proposal answer) => TrySetResult([.. Enumerable.Repeat(answer, batch.Transactions.Count)]);
+    public void CompleteAll(Proposal response) => TrySetResult([.. Enumerable.Repeat(response, batch.Transactions.Count)]);
 }

@@ -21,7 +21,7 @@ internal sealed class ProposalForwarder(PeerTable peers, LeaderReplacement repla
     /// proposed, and the caller may forward the request itself.
     /// </returns>
     public ValueTask<Proposal[]?> ProposeAsync(Member leader, ProposalBatch batch, CancellationToken cancellation) =>
-        peers.Find(leader.Id)?.Link is { TakesProposals: true } link
+        peers.Find(leader.Id)?.Link is { AcceptsProposals: true } link
             ? QueueTo(link, leader).ProposeAsync(batch, cancellation)
             : ValueTask.FromResult<Proposal[]?>(null);
 
@@ -29,7 +29,7 @@ internal sealed class ProposalForwarder(PeerTable peers, LeaderReplacement repla
     /// Closes the queue of a former leader, because a frame in flight to it may never get a response.
     /// </summary>
     /// <param name="leader">The current leader; null for none.</param>
-    public void Look(Member? leader)
+    public void OnLeaderChanged(Member? leader)
     {
         lock (_gate)
         {

@@ -47,7 +47,7 @@ _parts = new ConsensusParts(options, storage, stop, loggers, time);
     public int StateVersion => _parts.Report.StateVersion;
 
     /// <inheritdoc/>
-    public ulong HistoryId => _parts.Copies.HistoryId;
+    public ulong HistoryId => _parts.Replicas.HistoryId;
 
     /// <inheritdoc/>
     public ulong? SessionOrigin
@@ -69,10 +69,10 @@ _parts = new ConsensusParts(options, storage, stop, loggers, time);
     public ConsensusFigures Figures => _parts.Report.Figures;
 
     /// <inheritdoc/>
-    public IReadOnlyList<MemberStatus> VotersWithoutRoom => _parts.Report.VotersWithoutRoom;
+    public IReadOnlyList<MemberStatus> VotersLowOnSpace => _parts.Report.VotersLowOnSpace;
 
     /// <inheritdoc/>
-    public long MostCost => Core.Proposer.Room?.Most ?? long.MaxValue;
+    public long CostLimit => Core.Proposer.Admission?.MaxCost ?? long.MaxValue;
 
     /// <inheritdoc/>
     public long LedTerm => Core.Known.LedTerm;
@@ -81,7 +81,7 @@ _parts = new ConsensusParts(options, storage, stop, loggers, time);
     public Task<string> Removed => Core.Configurations.Removed;
 
     /// <summary>The nodes that store the replicas of tables without a leader.</summary>
-    internal ICopyHolders CopyHolders => _parts.Copies;
+    internal IReplicaNodes ReplicaNodes => _parts.Replicas;
 
     internal RaftCore Core => _parts.Core;
 
@@ -96,11 +96,11 @@ _parts = new ConsensusParts(options, storage, stop, loggers, time);
 
     /// <inheritdoc/>
     public ValueTask<Proposal> ProposeAsync(
-        ReadOnlyMemory<byte> transaction, Durability durability, CancellationToken cancellation, bool held = false) =>
-        Core.Proposer.ProposeAsync(transaction, durability, cancellation, held);
+        ReadOnlyMemory<byte> transaction, Durability durability, CancellationToken cancellation, bool deferred = false) =>
+        Core.Proposer.ProposeAsync(transaction, durability, cancellation, deferred);
 
     /// <inheritdoc/>
-    public void ProposeHeld() => Core.Proposer.ProposeWaiting();
+    public void ProposeDeferred() => Core.Proposer.ProposeWaiting();
 
     /// <inheritdoc/>
     public ValueTask WaitForAppliedAsync(long index, CancellationToken cancellation) =>
@@ -118,7 +118,7 @@ _parts = new ConsensusParts(options, storage, stop, loggers, time);
         Core.Known.Watch.WaitForTermAsync(() => LedTerm, known, _options.HeartbeatInterval, cancellation);
 
     /// <inheritdoc/>
-    public void Fail(StorageException failed) => _parts.StopOverRows(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
+    public void Fail(StorageException failed) => _parts.StopOnStoreFailure(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
 
     /// <inheritdoc/>
     public TokenBucket? CopyRate => _parts.SnapshotRate;
@@ -126,13 +126,13 @@ _parts = new ConsensusParts(options, storage, stop, loggers, time);
     /// <inheritdoc/>
     public async ValueTask<RowSnapshot> TakeCopyAsync(CancellationToken token)
     {
-        var copy = await _parts.Shelf.TakeAsync(Core.Progress.Applied.Reached, begun: null, token)
+        var copy = await _parts.Snapshots.AcquireAsync(Core.Progress.Applied.Reached, resumable: null, token)
             .ConfigureAwait(false);
         return new RowSnapshot(
             copy.Folder,
             copy.Manifest.Position,
             [.. copy.Manifest.Files.Select(file => (file.Name, file.Length))],
-            () => _parts.Shelf.Return(copy));
+            () => _parts.Snapshots.Return(copy));
     }
 
     /// <inheritdoc/>

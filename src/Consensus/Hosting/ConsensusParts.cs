@@ -26,7 +26,7 @@ var votes = storage.Votes;
 var configurations = storage.Configurations;
 var rows = storage.Rows;
         var logger = loggers.CreateLogger("RaftCluster.Consensus");
-        var stopOverRows = StopOverRows = (code, why) => stop(code, code == ExitCode.Corrupt ? storage.NoteDamage(why) : why);
+        var stopOnStoreFailure = StopOnStoreFailure = (code, why) => stop(code, code == ExitCode.Corrupt ? storage.RecordDamage(why) : why);
         var time = Clock = new ClusterClock(machineTime, options.MaximumClockSkew)
         {
             History = () => UnixTime.FromMicroseconds(rows.Applied.Time),
@@ -38,11 +38,11 @@ var rows = storage.Rows;
         var identity = new PeerIdentity(
             options.ClusterId, options.Self.Id, options.Protocols, options.StateVersion,
             () => configurations.Newest(log).Index,
-            (index, message) => Core!.Configurations.ToldRemoved(index, message))
+            (index, message) => Core!.Configurations.OnRemovalReported(index, message))
         {
             Lineage = () => LineageOf(options, storage),
             Testify = other => new Testimony(MarkOf(rows.Applied), Core!.Peers.Find(other)?.Watermark.Mark ?? default),
-            Testified = (other, lineage, testimony) => Core!.SetBack.Hear(
+            Testified = (other, lineage, testimony) => Core!.RollbackDetector.Receive(
                 other, testimony, sharesHistory: LineageOf(options, storage).IsSharedWith(lineage)),
             LacksWritesOf = other => storage.FirstWrite.IsMissing(other, rows.Applied),
             Inherit = sender => storage.FirstWrite.Inherit(sender.Began),
@@ -56,53 +56,53 @@ var progress = core.Progress;
         // The rows.
         var revisions = Revisions = new ProgressGate(rows.Applied.Revision);
         var applying = _applying = new ApplyLoop(
-            log, rows, progress, revisions, core.Proposer, core.States, options.Measures, time, stopOverRows)
+            log, rows, progress, revisions, core.Proposer, core.States, options.Measures, time, stopOnStoreFailure)
         {
             Leads = () => raft.LeadsWithCommit,
             TermApplied = core.Proposer.TermApplied,
-            FirstWrite = storage.FirstWrite.Note,
+            FirstWrite = storage.FirstWrite.Record,
         };
         raft.FirstWrite = storage.FirstWrite.Index;
         raft.CommittedBeforeStart = storage.CommittedBeforeStart;
         core.Committed = applying.Wake;
         progress.Applied.OnWait = revisions.OnWait = applying.Hurry;
         Forwarder = new ProposalForwarder(core.Peers, core.Known.Watch.Replacement, options);
-        if (options.Room is { } room)
+        if (options.DiskSpace is { } diskSpace)
         {
-            var roomNow = options.RoomNow ?? room;
-            core.Proposer.Room = new EntryRoom(
-                options.Self.Id, rows, anew => anew ? roomNow() : room(), core.Peers.RoomOfMajority);
+            var diskSpaceNow = options.DiskSpaceNow ?? diskSpace;
+            core.Proposer.Admission = new DiskAdmission(
+                options.Self.Id, rows, refresh => refresh ? diskSpaceNow() : diskSpace(), core.Peers.DiskSpaceOfMajority);
         }
 
         // Snapshots.
         var snapshotRate = SnapshotRate = TokenBucket.PerSecond(
-            options.SnapshotBytesPerSecond, Math.Max(128 << 10, options.SnapshotBytesAtOnce), TimeProvider.System);
-        var shelf = Shelf = new SnapshotShelf(
+            options.SnapshotBytesPerSecond, Math.Max(128 << 10, options.SnapshotBurstBytes), TimeProvider.System);
+        var snapshots = Snapshots = new SnapshotCache(
             rows, storage.Folders, index => configurations.NewestUpTo(log, index), machineTime, (folder, why) => Log.CopyLeft(logger, folder, why));
-        var install = new SnapshotInstall(storage.Folders, rows, log, progress, revisions, applying, configurations, raft, stopOverRows, logger);
+        var install = new SnapshotInstall(storage.Folders, rows, log, progress, revisions, applying, configurations, raft, stopOnStoreFailure, logger);
         var receiver = _receiver = new SnapshotReceiver(
             storage.Folders, () => votes.Term, install.Has, install.RunAsync, stop, options.Measures, logger)
         {
-            Room = options.RoomNow ?? options.Room,
+            DiskSpace = options.DiskSpaceNow ?? options.DiskSpace,
         };
         _compactor = new LogCompactor(
-            rows, log, storage.CommitNote, configurations, shelf, options, stopOverRows, time, logger);
-        core.SnapshotsTo = (member, link) => new SnapshotSender(
-            member, link, log, shelf, snapshotRate, () => votes.Term,
-            failed => core.Changes.FailAsync(failed, stopOverRows),
-            stopOverRows, options.Measures, time, logger);
+            rows, log, storage.CommitMarker, configurations, snapshots, options, stopOnStoreFailure, time, logger);
+        core.SnapshotSenderFactory = (member, link) => new SnapshotSender(
+            member, link, log, snapshots, snapshotRate, () => votes.Term,
+            failed => core.Changes.FailAsync(failed, stopOnStoreFailure),
+            stopOnStoreFailure, options.Measures, time, logger);
 
         // The components that serve this node and its peers.
-        Copies = new VoterCopies(options, core.Callers, core.Peers, core.Rebuild, core.Membership);
+        Replicas = new VoterReplicas(options, core.Callers, core.Peers, core.Rebuild, core.Membership);
         Report = new StatusReport(
             options, log, votes, progress, configurations, core.Peers, core.Known, core.Proposer, core.Elector,
-            core.Contact, core.States, receiver, core.Rebuild, core.SetBack, core.Reach, storage.FirstWrite, time);
-        _service = new PeerService(options, core, receiver, Report, Copies, time);
+            core.Contact, core.States, receiver, core.Rebuild, core.RollbackDetector, core.Reachability, storage.FirstWrite, time);
+        _service = new PeerService(options, core, receiver, Report, Replicas, time);
         Server = new PeerServer(identity, core.Callers, clocks, options, logger);
         raft.LeaderChanged += (_, leader) =>
         {
             Report.CountLeader(leader?.Member.Id);
-            Forwarder.Look(leader?.Member);
+            Forwarder.OnLeaderChanged(leader?.Member);
         };
     }
 
@@ -110,7 +110,7 @@ var progress = core.Progress;
 
     public ClusterClock Clock { get; }
 
-    public Action<int, string> StopOverRows { get; }
+    public Action<int, string> StopOnStoreFailure { get; }
 
     public ProgressGate Revisions { get; }
 
@@ -118,9 +118,9 @@ var progress = core.Progress;
 
     public TokenBucket SnapshotRate { get; }
 
-    public SnapshotShelf Shelf { get; }
+    public SnapshotCache Snapshots { get; }
 
-    public VoterCopies Copies { get; }
+    public VoterReplicas Replicas { get; }
 
     public StatusReport Report { get; }
 
@@ -130,7 +130,7 @@ var progress = core.Progress;
     public async Task StartAsync(CancellationToken token)
     {
         await Core.StartAsync(() => Server.Open(_service), token).ConfigureAwait(false);
-        Core.Reach.Start();
+        Core.Reachability.Start();
         _compactor.Start();
     }
 
@@ -147,7 +147,7 @@ var progress = core.Progress;
         await _compactor.DisposeAsync().ConfigureAwait(false);
         await Core.DisposeAsync().ConfigureAwait(false);
         await _applying.CloseAsync().ConfigureAwait(false);
-        await Shelf.DisposeAsync().ConfigureAwait(false);
+        await Snapshots.DisposeAsync().ConfigureAwait(false);
         await _receiver.DisposeAsync().ConfigureAwait(false);
     }
 

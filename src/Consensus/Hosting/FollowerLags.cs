@@ -12,7 +12,7 @@ internal static class FollowerLags
     /// <summary>
     /// The maximum number of entries without a timestamp (those internal to consensus) that are skipped.
     /// </summary>
-    private const int MostPassed = 8;
+    private const int MaxSkipped = 8;
 
     /// <summary>How far a member is behind.</summary>
     /// <param name="member">Its id.</param>
@@ -33,7 +33,7 @@ internal static class FollowerLags
     private static TimeSpan AgeOf(long first, long last, IRaftLog log, DateTimeOffset now)
     {
         var from = Math.Max(first, log.FirstIndex);
-        for (var at = from; at <= Math.Min(last, from + MostPassed); at++)
+        for (var at = from; at <= Math.Min(last, from + MaxSkipped); at++)
         {
             // Read one entry at a time. The first entry is always returned complete, whatever its size.
             if (log.Read(at, at, maximumBytes: 1) is not [var entry])
@@ -43,8 +43,8 @@ internal static class FollowerLags
 
             if (entry.Kind == LogEntryKind.Command)
             {
-                var made = UnixTime.FromMicroseconds(EntryCodec.ReadHeader(entry.Payload.Span).Time);
-                return now > made ? now - made : TimeSpan.Zero;
+                var createdAt = UnixTime.FromMicroseconds(EntryCodec.ReadHeader(entry.Payload.Span).Time);
+                return now > createdAt ? now - createdAt : TimeSpan.Zero;
             }
         }
 

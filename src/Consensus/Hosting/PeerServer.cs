@@ -22,23 +22,23 @@ internal sealed partial class PeerServer(
     /// The maximum number of rejected callers to remember. Beyond it the names are probably made up, and every
     /// rejection is logged.
     /// </summary>
-    private const int MostRefused = 1000;
+    private const int MaxRejected = 1000;
 
     private readonly ConcurrentDictionary<(string, PeerChannel), ConnectionContext> _newest = new();
-    private readonly ConcurrentDictionary<string, string> _refused = new();
+    private readonly ConcurrentDictionary<string, string> _rejected = new();
 #if CHAOS
     // These mutants disable the log's check against old requests, so this check is disabled too.
     private readonly bool _hearsOld = StateMachine.Mutant.Is(StateMachine.Mutant.TruncateOnRepeat) || StateMachine.Mutant.Is(StateMachine.Mutant.AcceptFrameFromThePast);
 #endif
-    private volatile IPeerDuties? _duties;
+    private volatile IPeerHandler? _handler;
 
     /// <summary>Starts to serve. Earlier connections are rejected, and their nodes reconnect.</summary>
-    public void Open(IPeerDuties duties) => _duties = duties;
+    public void Open(IPeerHandler handler) => _handler = handler;
 
     /// <summary>Rejects whatever comes from now on.</summary>
     public void Close()
     {
-        _duties = null;
+        _handler = null;
         foreach (var connection in _newest.Values)
         {
             connection.Abort();
@@ -67,14 +67,14 @@ internal sealed partial class PeerServer(
             return;
         }
 
-        if (Refusal(connection, first, out var hello) is { } refusal)
+        if (Rejection(connection, first, out var hello) is { } rejection)
         {
-            if (!HelloRefusal.IsPassing(refusal) && IsNews(hello.From ?? "", refusal))
+            if (!HelloRejection.IsTransient(rejection) && ShouldLog(hello.From ?? "", rejection))
             {
-                Log.Refused(logger, connection.RemoteEndPoint?.ToString(), refusal);
+                Log.Refused(logger, connection.RemoteEndPoint?.ToString(), rejection);
             }
 
-            await output.WriteAsync(Frame.Text(FrameKind.Refusal, refusal)).ConfigureAwait(false);
+            await output.WriteAsync(Frame.Text(FrameKind.Refusal, rejection)).ConfigureAwait(false);
             return;
         }
 
@@ -88,9 +88,9 @@ internal sealed partial class PeerServer(
         }
 
         connection.Features.Get<IPeerAdmission>()?.Admit();
-        _refused.TryRemove(hello.From, out _);
-        var place = (hello.From, hello.Channel);
-        _newest.AddOrUpdate(place, connection, (_, older) =>
+        _rejected.TryRemove(hello.From, out _);
+        var key = (hello.From, hello.Channel);
+        _newest.AddOrUpdate(key, connection, (_, older) =>
         {
 #if CHAOS
             if (_hearsOld)
@@ -104,7 +104,7 @@ internal sealed partial class PeerServer(
         });
         try
         {
-            var protocol = identity.Protocols.With(hello.Protocols)!.Value;
+            var protocol = identity.Protocols.NewestCommon(hello.Protocols)!.Value;
             identity.Testified?.Invoke(hello.From, hello.Lineage, hello.Testimony);
             var welcome = new Frame.WelcomeBody(
                 clocks.Now, protocol, identity.StateVersion, identity.Lineage(), clocks.Confirmed,
@@ -112,7 +112,7 @@ internal sealed partial class PeerServer(
             await output.WriteAsync(Frame.Welcome(welcome)).ConfigureAwait(false);
             while (await ReadAsync(input, connection.ConnectionClosed).ConfigureAwait(false) is { } frame)
             {
-                if ((!_newest.TryGetValue(place, out var current) || current != connection)
+                if ((!_newest.TryGetValue(key, out var current) || current != connection)
 #if CHAOS
                     && !_hearsOld
 #endif
@@ -132,21 +132,21 @@ internal sealed partial class PeerServer(
                     identity.Inherit?.Invoke(hello.Lineage);
                 }
 
-                var answer = await AnswerAsync(hello.From, hello.Channel, protocol, frame, connection.ConnectionClosed)
+                var response = await RespondAsync(hello.From, hello.Channel, protocol, frame, connection.ConnectionClosed)
                     .ConfigureAwait(false);
                 PeerTraffic.Received.Add(Frame.HeadLength + frame.Body.Length);
-                PeerTraffic.Sent.Add(answer.Length);
-                await output.WriteAsync(answer).ConfigureAwait(false);
+                PeerTraffic.Sent.Add(response.Length);
+                await output.WriteAsync(response).ConfigureAwait(false);
             }
         }
         finally
         {
             // Report the disconnection only if no newer connection replaced this one. A newer one proves that the node
             // is alive.
-            if (_newest.TryRemove(new KeyValuePair<(string, PeerChannel), ConnectionContext>(place, connection))
+            if (_newest.TryRemove(new KeyValuePair<(string, PeerChannel), ConnectionContext>(key, connection))
                 && hello.Channel == PeerChannel.Entries)
             {
-                _duties?.Disconnected(hello.From);
+                _handler?.Disconnected(hello.From);
             }
         }
     }
@@ -155,22 +155,22 @@ internal sealed partial class PeerServer(
     /// Whether to log a rejection. A rejected node keeps retrying, so a reason is logged once, until it changes or the
     /// node is admitted.
     /// </summary>
-    private bool IsNews(string caller, string refusal)
+    private bool ShouldLog(string caller, string rejection)
     {
-        if (_refused.GetValueOrDefault(caller) == refusal)
+        if (_rejected.GetValueOrDefault(caller) == rejection)
         {
             return false;
         }
 
-        if (_refused.Count < MostRefused)
+        if (_rejected.Count < MaxRejected)
         {
-            _refused[caller] = refusal;
+            _rejected[caller] = rejection;
         }
 
         return true;
     }
 
-    private string? Refusal(ConnectionContext connection, ReceivedFrame frame, out Frame.HelloBody hello)
+    private string? Rejection(ConnectionContext connection, ReceivedFrame frame, out Frame.HelloBody hello)
     {
         hello = default;
         if (frame.Kind != FrameKind.Hello)
@@ -179,15 +179,15 @@ internal sealed partial class PeerServer(
         }
 
         hello = Frame.ReadHello(frame.Body.Span);
-        if (options.Protection?.Doubt(
-            connection.Features.Get<ITlsConnectionFeature>()?.ClientCertificate, hello.From, callers.Find(hello.From)) is { } doubt)
+        if (options.Protection?.CheckCaller(
+            connection.Features.Get<ITlsConnectionFeature>()?.ClientCertificate, hello.From, callers.Find(hello.From)) is { } certificateError)
         {
-            return doubt;
+            return certificateError;
         }
 
         return hello switch
         {
-            _ when identity.Protocols.With(hello.Protocols) is null =>
+            _ when identity.Protocols.NewestCommon(hello.Protocols) is null =>
                 $"{identity.NodeId} speaks {identity.Protocols}, and {hello.From} {hello.Protocols}: "
                 + "nodes of two neighbouring versions work together, docs/operate/upgrade.md",
             _ when hello.ClusterId != identity.ClusterId =>
@@ -197,49 +197,49 @@ internal sealed partial class PeerServer(
                 ExclusionMessages.TwoHistories(identity.NodeId, hello.From),
             _ when hello.From == identity.NodeId || callers.Of(hello.From, hello.Configuration) is CallerStanding.Stranger =>
                 $"{hello.From} is not another member of this cluster",
-            _ when _duties is null => $"{identity.NodeId} {HelloRefusal.NotNow}",
+            _ when _handler is null => $"{identity.NodeId} {HelloRejection.NotNow}",
             _ => null,
         };
     }
 
-    private async ValueTask<byte[]> AnswerAsync(
+    private async ValueTask<byte[]> RespondAsync(
         string caller, PeerChannel channel, ushort protocol, ReceivedFrame frame, CancellationToken token)
     {
-        var duties = _duties ?? throw new ConnectionAbortedException("this node is stopping");
+        var handler = _handler ?? throw new ConnectionAbortedException("this node is stopping");
         switch (channel, frame.Kind)
         {
             case (PeerChannel.Entries, FrameKind.Append):
                 var (append, entries) = Frame.ReadAppend(frame.Body);
-                var reply = await duties.AppendAsync(
+                var reply = await handler.AppendAsync(
                     caller, append, entries, protocol >= Frame.FirstWithRecovery, token)
                     .ConfigureAwait(false);
-                var room = options.Room?.Invoke();
+                var diskSpace = options.DiskSpace?.Invoke();
                 return Frame.AppendReply(
-                    reply with { Free = room?.Free ?? -1, IsLow = room?.IsLow ?? false, Clock = clocks.Now });
+                    reply with { Free = diskSpace?.Free ?? -1, IsLow = diskSpace?.IsLow ?? false, Clock = clocks.Now });
 
             case (PeerChannel.Votes, FrameKind.Vote):
                 return Frame.VoteReply(
-                    await duties.VoteAsync(caller, Frame.ReadVote(frame.Body.Span), token).ConfigureAwait(false));
+                    await handler.VoteAsync(caller, Frame.ReadVote(frame.Body.Span), token).ConfigureAwait(false));
 
             case (PeerChannel.Questions, FrameKind.Confirm):
-                var readIndex = await duties.ReadIndexAsync(token).ConfigureAwait(false) ?? default;
+                var readIndex = await handler.ReadIndexAsync(token).ConfigureAwait(false) ?? default;
                 return Frame.Numbers(
                     FrameKind.ConfirmReply, readIndex.Index, readIndex.LastIndex, clocks.Now, clocks.Confirmed);
 
             case (PeerChannel.Orders, FrameKind.TakeOver):
-                var refusal = await duties.TakeOverAsync(new FrameReader(frame.Body.Span).Int64(), token)
+                var rejection = await handler.TakeOverAsync(new FrameReader(frame.Body.Span).Int64(), token)
                     .ConfigureAwait(false);
-                return Frame.Text(FrameKind.TakeOverReply, refusal ?? "");
+                return Frame.Text(FrameKind.TakeOverReply, rejection ?? "");
 
             case (PeerChannel.Proposals, FrameKind.Propose):
                 return ForwardingFrames.ProposeReply(
-                    await duties.ProposeAsync(ForwardingFrames.ReadPropose(frame.Body), token).ConfigureAwait(false));
+                    await handler.ProposeAsync(ForwardingFrames.ReadPropose(frame.Body), token).ConfigureAwait(false));
 
             case (PeerChannel.CopyWrites or PeerChannel.CopyReads or PeerChannel.CopyComparisons, FrameKind.Copies):
-                return await duties.AnswerCopyAsync(channel, frame.Body, token).ConfigureAwait(false);
+                return await handler.HandleReplicaRequestAsync(channel, frame.Body, token).ConfigureAwait(false);
 
             case (PeerChannel.Snapshots, _):
-                return await duties.ReceiveSnapshotAsync(frame.Kind, frame.Body, token).ConfigureAwait(false);
+                return await handler.ReceiveSnapshotAsync(frame.Kind, frame.Body, token).ConfigureAwait(false);
 
             default:
                 throw new InvalidDataException($"a {frame.Kind} frame on the connection for {channel}");

@@ -15,36 +15,36 @@ internal sealed class PeerService(
     RaftCore core,
     SnapshotReceiver receiver,
     StatusReport report,
-    VoterCopies copies,
-    TimeProvider time) : IPeerDuties
+    VoterReplicas replicas,
+    TimeProvider time) : IPeerHandler
 {
-    ValueTask<AppendReply> IPeerDuties.AppendAsync(
+    ValueTask<AppendReply> IPeerHandler.AppendAsync(
         string leader, AppendRequest request, LogEntry[] entries, bool knowsRecovery, CancellationToken token) =>
         core.AppendAsync(leader, request, entries, knowsRecovery, token);
 
-    void IPeerDuties.Disconnected(string other) => core.Detector.Look(other);
+    void IPeerHandler.Disconnected(string other) => core.Detector.OnDisconnected(other);
 
-    ValueTask<VoteReply> IPeerDuties.VoteAsync(string candidate, VoteRequest vote, CancellationToken token) =>
-        core.Elector.AnswerAsync(candidate, vote, token);
+    ValueTask<VoteReply> IPeerHandler.VoteAsync(string candidate, VoteRequest vote, CancellationToken token) =>
+        core.Elector.RespondAsync(candidate, vote, token);
 
-    ValueTask<string?> IPeerDuties.TakeOverAsync(long term, CancellationToken token) =>
+    ValueTask<string?> IPeerHandler.TakeOverAsync(long term, CancellationToken token) =>
         core.Elector.TakeOverAsync(term, token);
 
-    ValueTask<ReadIndexReply?> IPeerDuties.ReadIndexAsync(CancellationToken token) => core.ReadIndexAsync(token);
+    ValueTask<ReadIndexReply?> IPeerHandler.ReadIndexAsync(CancellationToken token) => core.ReadIndexAsync(token);
 
-    async ValueTask<Proposal[]?[]> IPeerDuties.ProposeAsync(ProposalBatch[] batches, CancellationToken token)
+    async ValueTask<Proposal[]?[]> IPeerHandler.ProposeAsync(ProposalBatch[] batches, CancellationToken token)
     {
         await core.Known.WaitWhileElectedAsync(token).ConfigureAwait(false);
         // When a disk is low, accept no batch. The request layer decides which writes are still allowed, and words the
         // rejection.
-        return options.Room?.Invoke().IsLow == true || report.VotersWithoutRoom.Count > 0
+        return options.DiskSpace?.Invoke().IsLow == true || report.VotersLowOnSpace.Count > 0
             ? new Proposal[]?[batches.Length]
             : await ForwardedProposals.ProposeAsync(core.Proposer, batches, time).ConfigureAwait(false);
     }
 
-    ValueTask<byte[]> IPeerDuties.ReceiveSnapshotAsync(FrameKind kind, ReadOnlyMemory<byte> body, CancellationToken token) =>
-        receiver.AnswerAsync(kind, body, token);
+    ValueTask<byte[]> IPeerHandler.ReceiveSnapshotAsync(FrameKind kind, ReadOnlyMemory<byte> body, CancellationToken token) =>
+        receiver.RespondAsync(kind, body, token);
 
-    ValueTask<byte[]> IPeerDuties.AnswerCopyAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token) =>
-        copies.AnswerCopyAsync(channel, body, token);
+    ValueTask<byte[]> IPeerHandler.HandleReplicaRequestAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token) =>
+        replicas.HandleReplicaRequestAsync(channel, body, token);
 }

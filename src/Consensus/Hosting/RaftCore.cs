@@ -21,15 +21,15 @@ internal sealed partial class RaftCore : IAsyncDisposable
 {
     private readonly ConsensusOptions _options;
     private readonly ICoreStorage _storage;
-    private readonly ReadyLinks _ready;
+    private readonly PeerLinkWarmer _linkWarmer;
     private readonly LearnerFeeds _feeds;
-    private readonly MembershipKeeper _keeper;
+    private readonly MembershipManager _membershipManager;
 
     /// <param name="options">The settings.</param>
     /// <param name="storage">The node's disk.</param>
     /// <param name="linkTo">Creates the link to another member. It is first called when the core starts.</param>
     /// <param name="time">The clock.</param>
-    /// <param name="chance">Returns random numbers from 0 up to 1.</param>
+    /// <param name="random">Returns random numbers from 0 up to 1.</param>
     /// <param name="stop">Ends the process with an <see cref="ExitCode"/> and a line.</param>
     /// <param name="loggers">For the log lines.</param>
     /// <remarks>
@@ -41,7 +41,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         ICoreStorage storage,
         Func<Member, IPeerLink> linkTo,
         TimeProvider time,
-        Func<double> chance,
+        Func<double> random,
         Action<int, string> stop,
         ILoggerFactory loggers)
     {
@@ -50,15 +50,15 @@ _storage = storage;
         var self = options.Self.Id;
 var log = storage.Log;
 var votes = storage.Votes;
-var lists = storage.Configurations;
+var configurations = storage.Configurations;
         var logger = loggers.CreateLogger("RaftCluster.Consensus");
 var timeout = options.ElectionTimeout;
 
         // The library's Raft on our log.
         var progress = Progress = new CommitProgress(storage.Applied.Index);
         var peers = Peers = new PeerTable();
-        var quorum = new QuorumRules(self, log, lists, peers);
-        var persistent = Persistent = PersistentLog.Over(self, log, votes, progress, lists, quorum);
+        var quorum = new QuorumRules(self, log, configurations, peers);
+        var persistent = Persistent = PersistentLog.Create(self, log, votes, progress, configurations, quorum);
         var raft = Raft = new RaftNode(
             options, peers, storage.RebuildReason is null, stop, loggers.CreateLogger("RaftCluster.Raft"))
         {
@@ -68,12 +68,12 @@ var timeout = options.ElectionTimeout;
         var rebuild = Rebuild = new Rebuild(storage, peers, progress, known.Watch, raft, options, time, stop, logger);
 
         // Reads and writes.
-        var probe = Probe = new QuorumProbe(self, raft, log, lists, peers, time);
+        var probe = Probe = new QuorumProbe(self, raft, log, configurations, peers, time);
         LeaderIndex = new LeaderReadIndex(raft, progress, log, probe);
         var followerIndex = new FollowerReadIndex(peers, known.Watch.Replacement);
         ReadIndex = new ClusterReadIndex(options, known, LeaderIndex, followerIndex, time);
         Versions = new StateVersionGate(
-            options, log, progress, lists, () => raft.LeadsWithCommit, () => storage.Applied.Revision, time);
+            options, log, progress, configurations, () => raft.LeadsWithCommit, () => storage.Applied.Revision, time);
         var matches = new VoterMatches(peers, () => votes.Term);
         Proposer = new Proposer(
             raft, log, () => persistent.LeaderTerm, () => storage.Applied.Index >= progress.Committed, Versions,
@@ -82,29 +82,29 @@ var timeout = options.ElectionTimeout;
 
         // Elections.
         Contact = new LeaderContact(time);
-        var rules = new ElectionRules(self, options.Failover, timeout, chance)
+        var rules = new ElectionRules(self, options.Failover, timeout, random)
         {
             IsDrained = storage.IsDrained,
-            NeedsAllToBegin = options.NeedsAllToBegin,
+            NeedsAllToBootstrap = options.NeedsAllToBootstrap,
         };
         Elector = new Elector(rules, raft, log, peers, Contact, () => rebuild.Disk, options.Measures, time, logger);
         Detector = new FailureDetector(Contact, peers, options, Elector.LeaderGone, time, logger);
         HandOver = new HandOver(raft, log, peers, Proposer, known.Watch, () => persistent.LeaderTerm, options);
         Changes = new LeadershipChanges(
             options, persistent, peers, raft, known, ReadIndex, Proposer, HandOver, Elector, storage, time, logger);
-        _ready = new ReadyLinks(peers, options);
-        Reach = new LeaderReach(options, known, peers, Contact, Changes, time, logger);
-        SetBack = new SetBackWatch(log, votes, progress, () => rebuild.Disk == DiskState.Whole, Elector.Outdated, logger);
+        _linkWarmer = new PeerLinkWarmer(peers, options);
+        Reachability = new LeaderReachability(options, known, peers, Contact, Changes, time, logger);
+        RollbackDetector = new RollbackDetector(log, votes, progress, () => rebuild.Disk == DiskState.Whole, Elector.OnLaterTerm, logger);
 
         // Members.
-        Callers = new CallerMembership(lists, log, progress);
-        Configurations = new ConfigurationWatch(options, log, lists, Callers, raft, rebuild, stop);
+        Callers = new CallerMembership(configurations, log, progress);
+        Configurations = new ConfigurationWatch(options, log, configurations, Callers, raft, rebuild, stop);
         var limits = new MembershipRules(timeout * 2, options.CaughtUpWithin);
         Membership = new MembershipChanges(
-            self, raft, persistent, log, progress, lists, peers, limits, Configurations.AdoptAsync,
+            self, raft, persistent, log, progress, configurations, peers, limits, Configurations.AdoptAsync,
             cancellation => Changes.HandOverAsync(null, cancellation), options.StateVersion, timeout * 2, time, logger);
-        _feeds = new LearnerFeeds(raft, persistent, log, progress, lists, peers, options, time);
-        _keeper = new MembershipKeeper(
+        _feeds = new LearnerFeeds(raft, persistent, log, progress, configurations, peers, options, time);
+        _membershipManager = new MembershipManager(
             Membership, limits, _feeds, () => raft.LeadsWithCommit, options, time, Versions, progress, logger);
 
         peers.Factory = member =>
@@ -115,7 +115,7 @@ var timeout = options.ElectionTimeout;
                 Granted = quorum.Granted,
                 Candidate = Elector,
                 RoundTrips = link is null ? null : new RoundTripWatch(member.Id, options, time, logger),
-                Snapshots = link is null ? null : SnapshotsTo?.Invoke(member, link),
+                Snapshots = link is null ? null : SnapshotSenderFactory?.Invoke(member, link),
             };
         };
         SetCallbacks(matches, logger);
@@ -128,7 +128,7 @@ var timeout = options.ElectionTimeout;
     public Action? Committed { get; set; }
 
     /// <summary>Creates the snapshot sender for a member; null where the log is never compacted.</summary>
-    public Func<Member, IPeerLink, SnapshotSender>? SnapshotsTo { get; set; }
+    public Func<Member, IPeerLink, SnapshotSender>? SnapshotSenderFactory { get; set; }
 
     public CommitProgress Progress { get; }
 
@@ -165,9 +165,9 @@ var timeout = options.ElectionTimeout;
     public LeadershipChanges Changes { get; }
 
     /// <summary>Started only by a host with real connections.</summary>
-    public LeaderReach Reach { get; }
+    public LeaderReachability Reachability { get; }
 
-    public SetBackWatch SetBack { get; }
+    public RollbackDetector RollbackDetector { get; }
 
     public CallerMembership Callers { get; }
 
@@ -180,7 +180,7 @@ var timeout = options.ElectionTimeout;
     {
         // Otherwise the first change would collide with the one that gives a new cluster its state version.
         if ((Versions.MayBeNew || Versions.IsUndecided)
-            && !await Versions.BeginAsync(cancellation).ConfigureAwait(false))
+            && !await Versions.InitializeAsync(cancellation).ConfigureAwait(false))
         {
             return new MembershipAnswer.NotLeader();
         }
@@ -188,7 +188,7 @@ var timeout = options.ElectionTimeout;
         return await ChangeUnlessPausedAsync(change, cancellation).ConfigureAwait(false);
     }
 
-    /// <inheritdoc cref="IPeerDuties.AppendAsync"/>
+    /// <inheritdoc cref="IPeerHandler.AppendAsync"/>
     public async ValueTask<AppendReply> AppendAsync(
         string leader, AppendRequest request, LogEntry[] entries, bool knowsRecovery, CancellationToken token)
     {
@@ -196,15 +196,15 @@ var timeout = options.ElectionTimeout;
         {
             // Read the stage first, so that the request is checked against the term that the recovery has learned.
             var recovery = Rebuild.Stage;
-            var result = await HearAsync(leader, request, entries, token).ConfigureAwait(false);
+            var result = await ReceiveAppendAsync(leader, request, entries, token).ConfigureAwait(false);
             if (recovery != RecoveryStage.TermUnknown || knowsRecovery)
             {
                 return new AppendReply(result.Term, result.Value.LastIndex, (byte)result.Value.Result)
                 {
-                    Recovery = recovery == RecoveryStage.Done && SetBack.Reason is not null
+                    Recovery = recovery == RecoveryStage.Done && RollbackDetector.Reason is not null
                         ? RecoveryStage.CatchingUp
                         : recovery,
-                    CannotCall = Reach.WhyNot(leader) is not null,
+                    CannotCall = Reachability.UnreachableReason(leader) is not null,
                 };
             }
 
@@ -213,11 +213,11 @@ var timeout = options.ElectionTimeout;
         }
     }
 
-    /// <inheritdoc cref="IPeerDuties.ReadIndexAsync"/>
+    /// <inheritdoc cref="IPeerHandler.ReadIndexAsync"/>
     public async ValueTask<ReadIndexReply?> ReadIndexAsync(CancellationToken token)
     {
         await Known.WaitWhileElectedAsync(token).ConfigureAwait(false);
-        return await LeaderIndex.AskAsync(token).ConfigureAwait(false) is { } index
+        return await LeaderIndex.GetAsync(token).ConfigureAwait(false) is { } index
             ? new ReadIndexReply(index, _storage.Log.LastIndex)
             : null;
     }
@@ -229,18 +229,18 @@ var timeout = options.ElectionTimeout;
     {
         // A node that is being rebuilt always has peers, even if its log does not list them yet.
         var voters = _storage.Configurations.Newest(_storage.Log).Configuration.Voters.ToArray();
-        if (Rebuild.IsOver && voters is [var alone] && alone.Id == _options.Self.Id)
+        if (Rebuild.IsComplete && voters is [var alone] && alone.Id == _options.Self.Id)
         {
             Persistent.LeadAlone();
         }
 
         await Raft.StartAsync(token).ConfigureAwait(false);
         listen();
-        _ready.Start();
+        _linkWarmer.Start();
         Elector.Start();
         Rebuild.Start();
-        _keeper.Start();
-        Configurations.LookForRemoval(Progress.Committed);
+        _membershipManager.Start();
+        Configurations.CheckForRemoval(Progress.Committed);
     }
 
     /// <summary>Stops following and leading.</summary>
@@ -258,7 +258,7 @@ var timeout = options.ElectionTimeout;
     {
         await Changes.DisposeAsync().ConfigureAwait(false);
         await StopElectionsAsync().ConfigureAwait(false);
-        await _keeper.DisposeAsync().ConfigureAwait(false);
+        await _membershipManager.DisposeAsync().ConfigureAwait(false);
         await Rebuild.DisposeAsync().ConfigureAwait(false);
         await Raft.DisposeAsync().ConfigureAwait(false);
         foreach (var peer in Peers.All)
@@ -269,16 +269,16 @@ var timeout = options.ElectionTimeout;
         await _feeds.DisposeAsync().ConfigureAwait(false);
     }
 
-    private async ValueTask<Result<ReplicationStatus>> HearAsync(
+    private async ValueTask<Result<ReplicationStatus>> ReceiveAppendAsync(
         string leader, AppendRequest request, LogEntry[] entries, CancellationToken token)
     {
         // A deposed leader's request must not count as leader contact while it waits to be rejected.
         var isCurrent = request.Term >= _storage.Votes.Term;
-var isHeard = false;
+var isAccepted = false;
         if (isCurrent)
         {
-            Contact.Begin();
-            Configurations.HeardCommit(request.Committed);
+            Contact.BeginRequest();
+            Configurations.RecordLeaderCommit(request.Committed);
         }
 
         try
@@ -286,19 +286,19 @@ var isHeard = false;
             var result = await Raft.OnAppendAsync(
                 leader, request.Term, entries, request.PreviousIndex, request.PreviousTerm, request.Committed, token)
                 .ConfigureAwait(false);
-            isHeard = result.Term <= request.Term;
+            isAccepted = result.Term <= request.Term;
             return result;
         }
         finally
         {
             if (isCurrent)
             {
-                Contact.End(isHeard ? leader : null);
+                Contact.EndRequest(isAccepted ? leader : null);
             }
 
-            if (isHeard)
+            if (isAccepted)
             {
-                States.Claimed(leader, request.State);
+                States.CheckLeaderState(leader, request.State);
                 Peers.Find(leader)?.Watermark.Raise(request.Term, request.Committed);
             }
         }
@@ -310,39 +310,39 @@ var isHeard = false;
     private async Task StopElectionsAsync()
     {
         Detector.Dispose();
-        await Reach.DisposeAsync().ConfigureAwait(false);
+        await Reachability.DisposeAsync().ConfigureAwait(false);
         await Elector.DisposeAsync().ConfigureAwait(false);
-        await _ready.DisposeAsync().ConfigureAwait(false);
+        await _linkWarmer.DisposeAsync().ConfigureAwait(false);
     }
 
     /// <summary>Sets the callbacks from earlier components to later ones. None is called before the start.</summary>
     private void SetCallbacks(VoterMatches matches, ILogger logger)
     {
         Versions.Change = ChangeUnlessPausedAsync;
-        Elector.Floor = () => SetBack.Floor;
-        Persistent.Voting = Rebuild.Found;
+        Elector.Floor = () => RollbackDetector.Floor;
+        Persistent.BeforeVote = Rebuild.MarkEstablished;
         Raft.Adopt = Configurations.AdoptNewestAsync;
-        Raft.Left = _feeds.Left;
+        Raft.OnMembersLeft = _feeds.OnMembersLeft;
         Progress.OnCommit(() =>
         {
             Committed?.Invoke();
-            Known.Watch.Look();
+            Known.Watch.Refresh();
             _feeds.Wake();
-            Configurations.LookForRemoval(Progress.Committed);
+            Configurations.CheckForRemoval(Progress.Committed);
         });
         Raft.LeaderChanged += (_, leader) =>
         {
             Log.LeaderChanged(logger, leader?.Member.Id ?? "nobody", _storage.Votes.Term);
             if (leader is { IsRemote: false })
             {
-                Membership.Elected();
-                Changes.Elected();
+                Membership.OnElected();
+                Changes.OnElected();
             }
 
-            matches.LookAtTerm();
-            Known.Watch.Look();
-            _feeds.Look();
-            Elector.Look();
+            matches.CheckTerm();
+            Known.Watch.Refresh();
+            _feeds.StartFeeds();
+            Elector.Evaluate();
         };
     }
 

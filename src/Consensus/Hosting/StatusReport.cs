@@ -26,12 +26,12 @@ internal sealed class StatusReport(
     StateComparison states,
     SnapshotReceiver receiver,
     Rebuild rebuild,
-    SetBackWatch setBack,
-    LeaderReach reach,
+    RollbackDetector rollback,
+    LeaderReachability reach,
     FirstWrite firstWrite,
     TimeProvider time)
 {
-    private string? _ledBy;
+    private string? _lastLeader;
     private LeadershipInfo? _leadership;
 
     /// <inheritdoc cref="IClusterStatus.Status"/>
@@ -59,11 +59,11 @@ internal sealed class StatusReport(
                 Origin = configuration.Configuration.Origin,
                 FirstIndex = log.FirstIndex,
                 FirstWriteTime = firstWrite.Time,
-                RebuildReason = rebuild.Reason ?? setBack.Reason,
-                LeaderUnreachable = reach.WhyNot(leader?.Id),
+                RebuildReason = rebuild.Reason ?? rollback.Reason,
+                LeaderUnreachable = reach.UnreachableReason(leader?.Id),
                 IsNew = rebuild.IsNew,
                 StateVersion = options.StateVersionOf(configuration.Configuration),
-                OwnStateVersion = options.StateVersion,
+                LocalStateVersion = options.StateVersion,
                 Failover = options.Failover,
                 IsDrained = elector.IsDrained,
             };
@@ -81,22 +81,22 @@ internal sealed class StatusReport(
             var term = votes.Term;
             var leader = known.LeaderIn(term);
             var role = known.RoleUnder(leader);
-var rebuilding = !rebuild.IsOver || setBack.Reason is not null;
-            var kept = Volatile.Read(ref _leadership);
-            if (kept is null || kept.Role != role || !ReferenceEquals(kept.Leader, leader) || kept.Term != term
-                || kept.IsRebuilding != rebuilding)
+var rebuilding = !rebuild.IsComplete || rollback.Reason is not null;
+            var cached = Volatile.Read(ref _leadership);
+            if (cached is null || cached.Role != role || !ReferenceEquals(cached.Leader, leader) || cached.Term != term
+                || cached.IsRebuilding != rebuilding)
             {
-                kept = new LeadershipInfo(role, leader, term, rebuilding);
-                Volatile.Write(ref _leadership, kept);
+                cached = new LeadershipInfo(role, leader, term, rebuilding);
+                Volatile.Write(ref _leadership, cached);
             }
 
-            return kept;
+            return cached;
         }
     }
 
-    /// <inheritdoc cref="IProposer.VotersWithoutRoom"/>
-    public IReadOnlyList<MemberStatus> VotersWithoutRoom => peers.RoomOfMajority() is { Room.IsLow: true }
-        ? [.. Status.Members.Where(static member => member is { Configured.IsVoter: true, Room.IsLow: true })]
+    /// <inheritdoc cref="IProposer.VotersLowOnSpace"/>
+    public IReadOnlyList<MemberStatus> VotersLowOnSpace => peers.DiskSpaceOfMajority() is { Room.IsLow: true }
+        ? [.. Status.Members.Where(static member => member is { Configured.IsVoter: true, DiskSpace.IsLow: true })]
         : [];
 
     /// <inheritdoc cref="IClusterStatus.Figures"/>
@@ -105,7 +105,7 @@ var rebuilding = !rebuild.IsOver || setBack.Reason is not null;
         get
         {
             var (waiting, bytes) = proposer.Waiting;
-            var state = states.Told;
+            var state = states.Checkpoint;
             var figures = new ConsensusFigures
             {
                 SyncedIndex = log.SyncedIndex,
@@ -127,7 +127,7 @@ var rebuilding = !rebuild.IsOver || setBack.Reason is not null;
     /// <summary>Counts a change of leader. A period without a leader is not a change.</summary>
     public void CountLeader(string? leader)
     {
-        if (leader is not null && Interlocked.Exchange(ref _ledBy, leader) is var before && before != leader)
+        if (leader is not null && Interlocked.Exchange(ref _lastLeader, leader) is var before && before != leader)
         {
             options.Measures.LeaderChanges.Add();
         }
@@ -153,7 +153,7 @@ var rebuilding = !rebuild.IsOver || setBack.Reason is not null;
         MemberStatus status;
         if (!leads)
         {
-            status = new MemberStatus(configured, null, member == leader ? contact.Heard : null);
+            status = new MemberStatus(configured, null, member == leader ? contact.SinceLastContact : null);
         }
         else if (peer is null)
         {
@@ -163,13 +163,13 @@ var rebuilding = !rebuild.IsOver || setBack.Reason is not null;
         {
             status = new MemberStatus(configured, peer.MatchIndex(term), peer.LastContact, peer.Snapshots?.Progress)
             {
-                Room = peer.Room,
+                DiskSpace = peer.DiskSpace,
             };
         }
 
         return status with
         {
-            StateVersion = peer?.Link is { StateVersion: > 0 and var said } ? said : null,
+            StateVersion = peer?.Link is { StateVersion: > 0 and var reported } ? reported : null,
             RoundTrips = peer?.RoundTrips?.Recent,
         };
     }

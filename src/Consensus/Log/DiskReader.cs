@@ -36,16 +36,16 @@ var index = first + i;
             }
 
             Load(segment, at, record.Size, end, ref window, ref start);
-            var place = (int)(at - start);
-            if (window.Length - place < record.Size
-                || !LogRecord.IsIntact(window.Span.Slice(place, record.Size), segment.Salt, at)
+            var position = (int)(at - start);
+            if (window.Length - position < record.Size
+                || !LogRecord.IsIntact(window.Span.Slice(position, record.Size), segment.Salt, at)
                 || record.Index != index)
             {
                 throw new LogDamageException(segment.File.Path, at, index, "a record that was intact before can't be read");
             }
 
             budget -= record.Length;
-            into.Add(new LogEntry(index, record.Term, (LogEntryKind)record.Kind, window.Slice(place + LogRecord.HeaderBytes, record.Length)));
+            into.Add(new LogEntry(index, record.Term, (LogEntryKind)record.Kind, window.Slice(position + LogRecord.HeaderBytes, record.Length)));
         }
 
         return true;
@@ -56,8 +56,8 @@ var index = first + i;
     {
         if (at < start || at + count > start + window.Length)
         {
-            var wanted = Math.Max(count, (int)Math.Min(ChunkBytes, end - at));
-            var bytes = GC.AllocateUninitializedArray<byte>(wanted);
+            var size = Math.Max(count, (int)Math.Min(ChunkBytes, end - at));
+            var bytes = GC.AllocateUninitializedArray<byte>(size);
             window = bytes.AsMemory(0, segment.File.Read(at, bytes));
             start = at;
         }

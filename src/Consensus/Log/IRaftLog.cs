@@ -87,7 +87,7 @@ public interface IRaftLog : IAsyncDisposable
     /// The highest index to give to <see cref="DropBefore"/> so that at least <paramref name="bytes"/> of records are left;
     /// 0 when there are not more than that.
     /// </summary>
-    long FirstKeeping(long bytes);
+    long FirstIndexRetaining(long bytes);
 
     /// <summary>How many bytes the records from <paramref name="index"/> on take on the disk.</summary>
     long BytesFrom(long index);
@@ -99,7 +99,7 @@ public interface IRaftLog : IAsyncDisposable
     /// <param name="index">The snapshot's last index: committed, and not in this log with this term.</param>
     /// <param name="term">That entry's term.</param>
     /// <returns>Completes when it is on the disk.</returns>
-    ValueTask BeginAnewAsync(long index, long term);
+    ValueTask ResetAsync(long index, long term);
 }
 
 /// <summary>The term and vote of this node, on its disk before <see cref="Save"/> returns.</summary>

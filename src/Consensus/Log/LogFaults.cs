@@ -8,7 +8,7 @@ internal static class LogFaults
     public static int CodeOf(Exception thrown) => thrown switch
     {
         DiskException { IsFull: true } => ExitCode.DiskFull,
-        DiskException { LacksFiles: true } => ExitCode.OpenFiles,
+        DiskException { IsOutOfFileHandles: true } => ExitCode.OpenFiles,
         DiskException => ExitCode.Disk,
         NewerFormatException => ExitCode.DataFolder,
         LogDamageException => ExitCode.Corrupt,

@@ -23,7 +23,7 @@ internal sealed class LogIndex
     /// <summary>Records a written entry, which replaces all entries at and after its index.</summary>
     public void Put(long index, Segment segment, uint offset)
     {
-        CutFrom(index);
+        TruncateFrom(index);
         if (_segments[^1] != segment)
         {
             Add(segment);
@@ -32,12 +32,12 @@ internal sealed class LogIndex
         segment.Add(index, offset);
     }
 
-    public void CutFrom(long index)
+    public void TruncateFrom(long index)
     {
         for (var i = _segments.Count - 1; i >= 0; i--)
         {
             var segment = _segments[i];
-            segment.CutFrom(index);
+            segment.TruncateFrom(index);
             if (segment.Count > 0)
             {
                 return;
@@ -79,18 +79,18 @@ var high = _segments.Count - 1;
     }
 
     /// <summary>Removes and returns all segments.</summary>
-    public IReadOnlyList<Segment> TakeAll()
+    public IReadOnlyList<Segment> RemoveAll()
     {
-        Segment[] taken = [.. _segments];
+        Segment[] removed = [.. _segments];
         _segments.Clear();
-        return taken;
+        return removed;
     }
 
     /// <summary>
     /// The highest index below which whole segments could be dropped so that at least <paramref name="bytes"/> of
     /// records are left; 0 when there are not more than that.
     /// </summary>
-    public long FirstKeeping(long bytes)
+    public long FirstIndexRetaining(long bytes)
     {
         for (var i = _segments.Count - 1; i > 0; i--)
         {
@@ -123,14 +123,14 @@ var high = _segments.Count - 1;
         return bytes;
     }
 
-    /// <summary>Whether <see cref="TakeBefore"/> would remove anything.</summary>
+    /// <summary>Whether <see cref="RemoveBefore"/> would remove anything.</summary>
     public bool HasBefore(long index) => CountBefore(index) > 0;
 
     /// <summary>
     /// Removes and returns the oldest segments that have no entry at or after <paramref name="index"/>; never the
     /// newest segment.
     /// </summary>
-    public IReadOnlyList<Segment> TakeBefore(long index)
+    public IReadOnlyList<Segment> RemoveBefore(long index)
     {
         var count = CountBefore(index);
         if (count == 0)
@@ -138,9 +138,9 @@ var high = _segments.Count - 1;
             return [];
         }
 
-        var taken = _segments.GetRange(0, count);
+        var removed = _segments.GetRange(0, count);
         _segments.RemoveRange(0, count);
-        return taken;
+        return removed;
     }
 
     private int CountBefore(long index)

@@ -12,10 +12,10 @@ public abstract record LogFinding(string File, long Offset)
     /// <param name="Sequence">The segment's number.</param>
     /// <param name="BaseIndex">The log's last index when the segment began.</param>
     /// <param name="BaseTerm">Its term.</param>
-    /// <param name="BeginsAnew">
+    /// <param name="IsReset">
     /// Whether the log was reset here after a snapshot, which makes all earlier segments void.
     /// </param>
-    public sealed record SegmentBegins(string File, long Sequence, long BaseIndex, long BaseTerm, bool BeginsAnew) : LogFinding(File, 0);
+    public sealed record SegmentBegins(string File, long Sequence, long BaseIndex, long BaseTerm, bool IsReset) : LogFinding(File, 0);
 
     /// <summary>
     /// A segment that is void because the log was reset in a later one. The next start removes it, whatever it
@@ -60,28 +60,28 @@ public static class LogInspector
     internal static IEnumerable<LogFinding> Read(string folder, IDisk disk)
     {
         var segments = LogFolder.Segments(disk, folder);
-        var begin = segments.LastOrDefault(sequence => BeginsAnew(disk, folder, sequence));
+        var begin = segments.LastOrDefault(sequence => IsReset(disk, folder, sequence));
 
         // Each segment's end is recorded in the next one's header, so the scan reads one header ahead.
         (string Name, SegmentHeader Header)? waiting = null;
         foreach (var sequence in segments)
         {
             var name = LogFolder.SegmentName(sequence);
-            var wrong = ReadHeader(disk, Path.Combine(folder, name), out var header);
-            wrong ??= header.Sequence == sequence ? null : $"its header is that of segment {header.Sequence:x16}";
-            wrong ??= waiting is { } before && before.Header.Sequence != sequence - 1 ? "the segment before it is missing" : null;
-            wrong ??= waiting is { } previous && previous.Header.Salt != header.PreviousSalt ? "it does not continue the segment before it" : null;
-            if (wrong is not null)
+            var error = ReadHeader(disk, Path.Combine(folder, name), out var header);
+            error ??= header.Sequence == sequence ? null : $"its header is that of segment {header.Sequence:x16}";
+            error ??= waiting is { } before && before.Header.Sequence != sequence - 1 ? "the segment before it is missing" : null;
+            error ??= waiting is { } previous && previous.Header.Salt != header.PreviousSalt ? "it does not continue the segment before it" : null;
+            if (error is not null)
             {
-                yield return new LogFinding.Damaged(name, 0, wrong);
+                yield return new LogFinding.Damaged(name, 0, error);
             }
 
-            foreach (var finding in ReadSegment(disk, folder, waiting, wrong is null ? header.PreviousEnd : null, begin))
+            foreach (var finding in ReadSegment(disk, folder, waiting, error is null ? header.PreviousEnd : null, begin))
             {
                 yield return finding;
             }
 
-            waiting = wrong is null ? (name, header) : null;
+            waiting = error is null ? (name, header) : null;
         }
 
         foreach (var finding in ReadSegment(disk, folder, waiting, end: null, begin))
@@ -90,8 +90,8 @@ public static class LogInspector
         }
     }
 
-    private static bool BeginsAnew(IDisk disk, string folder, long sequence) =>
-        ReadHeader(disk, Path.Combine(folder, LogFolder.SegmentName(sequence)), out var header) is null && header.BeginsAnew;
+    private static bool IsReset(IDisk disk, string folder, long sequence) =>
+        ReadHeader(disk, Path.Combine(folder, LogFolder.SegmentName(sequence)), out var header) is null && header.IsReset;
 
     private static string? ReadHeader(IDisk disk, string path, out SegmentHeader header)
     {
@@ -115,7 +115,7 @@ public static class LogInspector
             yield break;
         }
 
-        yield return new LogFinding.SegmentBegins(name, header.Sequence, header.BaseIndex, header.BaseTerm, header.BeginsAnew);
+        yield return new LogFinding.SegmentBegins(name, header.Sequence, header.BaseIndex, header.BaseTerm, header.IsReset);
         using var file = disk.Open(Path.Combine(folder, name), DiskOpen.Read);
         var scan = new SegmentScan(file, header.Salt);
         var at = (long)SegmentHeader.RecordsBegin;
@@ -143,7 +143,7 @@ public static class LogInspector
             yield break;
         }
 
-        switch (scan.JudgeTail(at))
+        switch (scan.ClassifyTail(at))
         {
             case TailKind.Torn:
                 yield return new LogFinding.Torn(name, at);

@@ -30,21 +30,21 @@ var terms = recovered.Terms;
                 VoteFile.RequireUnused(disk, folder);
             }
 
-            var first = factory.Begin(null, 0, 0, 0, 0);
+            var first = factory.Create(null, 0, 0, 0, 0);
             index.Add(first);
             return new SegmentWriter(factory, first, first.End, 0, 0, options);
         }
 
         var last = index.Segments[^1];
         WriteAgain(last.File, recovered.ProvenEnd, recovered.End);
-        if (!recovered.IsTailSoiled)
+        if (!recovered.IsTailTorn)
         {
             return new SegmentWriter(factory, last, recovered.End, terms.Last, terms.LastTerm, options);
         }
 
         // Bytes that a crash left after the end could be mistaken for records once new ones precede them, so continue
         // in a new segment.
-        var next = factory.Begin(last, terms.Last, terms.LastTerm, recovered.End, 0);
+        var next = factory.Create(last, terms.Last, terms.LastTerm, recovered.End, 0);
         last.Trim();
         index.Add(next);
         return new SegmentWriter(factory, next, next.End, terms.Last, terms.LastTerm, options);

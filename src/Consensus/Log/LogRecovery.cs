@@ -38,7 +38,7 @@ _folder = folder;
     /// Whether a torn write left bytes after <see cref="End"/>. They must never be read as records, so the segment
     /// can't be appended to.
     /// </summary>
-    public bool IsTailSoiled { get; private set; }
+    public bool IsTailTorn { get; private set; }
 
     /// <summary>Reads the log in <paramref name="folder"/>.</summary>
     /// <exception cref="LogDamageException">Something is not as it was written.</exception>
@@ -47,7 +47,7 @@ _folder = folder;
     {
         var recovery = new LogRecovery(disk, folder);
         var segments = recovery.OpenAll();
-        var begin = Math.Max(0, segments.FindLastIndex(segment => segment.Header.BeginsAnew));
+        var begin = Math.Max(0, segments.FindLastIndex(segment => segment.Header.IsReset));
         recovery.Void = segments[..begin];
         for (var i = begin; i < segments.Count; i++)
         {
@@ -84,13 +84,13 @@ _folder = folder;
     {
         Span<byte> bytes = stackalloc byte[SegmentHeader.Bytes];
         var read = file.Read(0, bytes);
-        var wrong = SegmentHeader.TryRead(bytes[..read], out var header);
-        if (wrong is not null && SegmentHeader.NewerVersion(bytes[..read]) is { } newer)
+        var error = SegmentHeader.TryRead(bytes[..read], out var header);
+        if (error is not null && SegmentHeader.NewerVersion(bytes[..read]) is { } newer)
         {
             throw new NewerFormatException(file.Path, 0, $"format version {newer}");
         }
 
-        Require(wrong is null, file, 0, wrong ?? "");
+        Require(error is null, file, 0, error ?? "");
         return header;
     }
 
@@ -119,7 +119,7 @@ var marked = false;
             marked = record.Kind == LogRecord.Mark;
             if (!marked)
             {
-                Take(segment, at, record);
+                AddRecord(segment, at, record);
                 at += record.Size;
             }
         }
@@ -131,17 +131,17 @@ var marked = false;
         else
         {
             // A mark is where the next entry goes and will be overwritten, so the tail starts after it.
-            var tail = scan.JudgeTail(marked ? at + LogRecord.HeaderBytes : at);
+            var tail = scan.ClassifyTail(marked ? at + LogRecord.HeaderBytes : at);
             Require(tail != TailKind.Damaged, segment.File, at, "an unreadable record before others that were written after it was synced", Terms.Last + 1);
             End = at;
 ProvenEnd = proven;
-IsTailSoiled = tail == TailKind.Torn;
+IsTailTorn = tail == TailKind.Torn;
         }
 
         segment.End = at;
     }
 
-    private void Take(Segment segment, long at, in LogRecord record)
+    private void AddRecord(Segment segment, long at, in LogRecord record)
     {
         if (record.Kind > (byte)LogEntryKind.Configuration)
         {
@@ -168,18 +168,18 @@ IsTailSoiled = tail == TailKind.Torn;
                 at,
                 $"a record that follows term {record.PreviousTerm} where the log has term {Terms.TermAt(record.Index - 1)}",
                 record.Index);
-            Terms.CutFrom(record.Index);
+            Terms.TruncateFrom(record.Index);
         }
 
         Terms.Add(record.Term);
         Index.Put(record.Index, segment, (uint)at);
     }
 
-    private static void Require(bool condition, IDiskFile file, long offset, string otherwise, long? index = null)
+    private static void Require(bool condition, IDiskFile file, long offset, string error, long? index = null)
     {
         if (!condition)
         {
-            throw new LogDamageException(file.Path, offset, index, otherwise);
+            throw new LogDamageException(file.Path, offset, index, error);
         }
     }
 }

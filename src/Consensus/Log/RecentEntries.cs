@@ -28,7 +28,7 @@ internal sealed class RecentEntries(long next, long maximumBytes)
         _bytes += entry.Payload.Length + Overhead;
     }
 
-    public void CutFrom(long index)
+    public void TruncateFrom(long index)
     {
         while (_count > 0 && First + _count > index)
         {

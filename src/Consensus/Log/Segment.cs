@@ -50,7 +50,7 @@ internal sealed class Segment(IDiskFile file, SegmentHeader header, long size)
         _offsets.Add(offset);
     }
 
-    public void CutFrom(long index)
+    public void TruncateFrom(long index)
     {
         if (index <= Last)
         {

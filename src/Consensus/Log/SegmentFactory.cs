@@ -23,8 +23,8 @@ internal sealed class SegmentFactory(IDisk disk, string folder, SegmentedLogOpti
     /// <param name="recordBytes">
     /// The space needed for records, even if it exceeds <see cref="SegmentedLogOptions.SegmentBytes"/>.
     /// </param>
-    /// <param name="anew">Whether the log is reset here, which makes the earlier segments void.</param>
-    public Segment Begin(Segment? previous, long baseIndex, long baseTerm, long previousEnd, int recordBytes, bool anew = false)
+    /// <param name="isReset">Whether the log is reset here, which makes the earlier segments void.</param>
+    public Segment Create(Segment? previous, long baseIndex, long baseTerm, long previousEnd, int recordBytes, bool isReset = false)
     {
         var header = new SegmentHeader(
             (previous?.Header.Sequence ?? 0) + 1,
@@ -33,7 +33,7 @@ internal sealed class SegmentFactory(IDisk disk, string folder, SegmentedLogOpti
             baseTerm,
             previous is null ? 0 : previousEnd,
             previous?.Salt ?? 0,
-            anew);
+            isReset);
         var file = previous is null ? Prepare(_firstBytes, zeroed: true) : TakeSpare();
         if (file.Length < SegmentHeader.RecordsBegin + (long)recordBytes)
         {

@@ -15,11 +15,11 @@ namespace RaftCluster.Node.Consensus.Log;
 /// <param name="BaseTerm">The term of that entry; 0 when <paramref name="BaseIndex"/> is 0.</param>
 /// <param name="PreviousEnd">Where the preceding segment's records end; what follows there is void. 0 for the first segment.</param>
 /// <param name="PreviousSalt">The preceding segment's salt; 0 for the first segment.</param>
-/// <param name="BeginsAnew">
+/// <param name="IsReset">
 /// Whether the log was reset here, to continue after <paramref name="BaseIndex"/>. Earlier segments are then void.
 /// </param>
 internal readonly record struct SegmentHeader(
-    long Sequence, ulong Salt, long BaseIndex, long BaseTerm, long PreviousEnd, ulong PreviousSalt, bool BeginsAnew = false)
+    long Sequence, ulong Salt, long BaseIndex, long BaseTerm, long PreviousEnd, ulong PreviousSalt, bool IsReset = false)
 {
     /// <summary>Where the records begin: one page, so that no record shares a page with the header.</summary>
     public const int RecordsBegin = 4096;
@@ -29,7 +29,7 @@ internal readonly record struct SegmentHeader(
 
     // A reset is a new version, not a flag, so that a reader of version 1 can't mistake void segments for the log.
     private const int Version = 1;
-    private const int VersionAnew = 2;
+    private const int VersionWithReset = 2;
 
     private static ReadOnlySpan<byte> Magic => "RAFTLOG\n"u8;
 
@@ -37,7 +37,7 @@ internal readonly record struct SegmentHeader(
     {
         target[..Bytes].Clear();
         Magic.CopyTo(target);
-        BinaryPrimitives.WriteInt32LittleEndian(target[8..], BeginsAnew ? VersionAnew : Version);
+        BinaryPrimitives.WriteInt32LittleEndian(target[8..], IsReset ? VersionWithReset : Version);
         BinaryPrimitives.WriteInt32LittleEndian(target[12..], RecordsBegin);
         BinaryPrimitives.WriteInt64LittleEndian(target[16..], Sequence);
         BinaryPrimitives.WriteUInt64LittleEndian(target[24..], Salt);
@@ -53,7 +53,7 @@ internal readonly record struct SegmentHeader(
     public static int? NewerVersion(ReadOnlySpan<byte> source) =>
         source.Length >= Bytes && source[..8].SequenceEqual(Magic)
         && XxHash3.HashToUInt64(source[..64]) == BinaryPrimitives.ReadUInt64LittleEndian(source[64..])
-        && BinaryPrimitives.ReadInt32LittleEndian(source[8..]) is var version && version > VersionAnew
+        && BinaryPrimitives.ReadInt32LittleEndian(source[8..]) is var version && version > VersionWithReset
             ? version
             : null;
 
@@ -80,9 +80,9 @@ internal readonly record struct SegmentHeader(
         }
 
         var version = BinaryPrimitives.ReadInt32LittleEndian(source[8..]);
-        if (version is not (Version or VersionAnew) || BinaryPrimitives.ReadInt32LittleEndian(source[12..]) != RecordsBegin)
+        if (version is not (Version or VersionWithReset) || BinaryPrimitives.ReadInt32LittleEndian(source[12..]) != RecordsBegin)
         {
-            return $"it has format version {version}, and this program reads versions {Version} and {VersionAnew}";
+            return $"it has format version {version}, and this program reads versions {Version} and {VersionWithReset}";
         }
 
         header = new SegmentHeader(
@@ -92,7 +92,7 @@ internal readonly record struct SegmentHeader(
             BinaryPrimitives.ReadInt64LittleEndian(source[40..]),
             BinaryPrimitives.ReadInt64LittleEndian(source[48..]),
             BinaryPrimitives.ReadUInt64LittleEndian(source[56..]),
-            BeginsAnew: version == VersionAnew);
+            IsReset: version == VersionWithReset);
         return null;
     }
 }

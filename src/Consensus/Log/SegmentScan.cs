@@ -23,8 +23,8 @@ internal sealed class SegmentScan(IDiskFile file, ulong salt)
             return false;
         }
 
-        var whole = _window.Peek(offset, record.Size);
-        return whole.Length == record.Size && LogRecord.IsIntact(whole, salt, offset);
+        var bytes = _window.Peek(offset, record.Size);
+        return bytes.Length == record.Size && LogRecord.IsIntact(bytes, salt, offset);
     }
 
     /// <summary>The payload of the record at <paramref name="offset"/>, which was read just now. Valid until the next call.</summary>
@@ -33,7 +33,7 @@ internal sealed class SegmentScan(IDiskFile file, ulong salt)
 
     /// <summary>Classifies the bytes from <paramref name="offset"/> on, where no record can be read.</summary>
     /// <param name="offset">The first unreadable byte: a multiple of 8.</param>
-    public TailKind JudgeTail(long offset)
+    public TailKind ClassifyTail(long offset)
     {
         var kind = TailKind.Empty;
         for (var at = offset; _window.FirstNonZero(at) is { } found; at += 8)

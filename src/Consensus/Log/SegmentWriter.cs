@@ -18,16 +18,16 @@ internal sealed class SegmentWriter
     private readonly SegmentFactory _factory;
     private byte[] _buffer = [];
     private int _buffered;
-    private readonly Action<TimeSpan, long>? _told;
-    private readonly SyncNote? _note;
+    private readonly Action<TimeSpan, long>? _onSynced;
+    private readonly SyncMarker? _syncMarker;
     private Segment _active;
     private long _end;
     private long _synced;
     private long _lastIndex;
     private long _lastTerm;
-    private long _begunAt;
+    private long _startOffset;
     private long _syncs;
-    private long _untold;
+    private long _unreportedBytes;
 
     /// <param name="factory">Makes segments.</param>
     /// <param name="active">The segment to continue in.</param>
@@ -45,11 +45,11 @@ _factory = factory;
 _active = active;
 _end = end;
 _synced = end;
-_begunAt = end;
+_startOffset = end;
 _lastIndex = lastIndex;
 _lastTerm = lastTerm;
-_told = options.Synced;
-_note = options.Note;
+_onSynced = options.Synced;
+_syncMarker = options.SyncMarker;
 }
 
     /// <summary>Buffers a record. It is on disk after the next <see cref="Sync"/>.</summary>
@@ -84,7 +84,7 @@ _lastTerm = entry.Term;
     /// <summary>Puts everything on the disk.</summary>
     public void Sync()
     {
-        var begun = Stopwatch.GetTimestamp();
+        var started = Stopwatch.GetTimestamp();
         Flush();
 #if CHAOS
         try
@@ -98,18 +98,18 @@ _lastTerm = entry.Term;
 #else
         _active.File.Sync();
 #endif
-        _told?.Invoke(Stopwatch.GetElapsedTime(begun), _untold);
-        if (_untold > 0)
+        _onSynced?.Invoke(Stopwatch.GetElapsedTime(started), _unreportedBytes);
+        if (_unreportedBytes > 0)
         {
-            _note?.Write(_active, _end);
+            _syncMarker?.Write(_active, _end);
         }
 
-        _untold = 0;
+        _unreportedBytes = 0;
         _synced = _active.End = _end;
         _syncs++;
         if (_end > _active.Size / 2)
         {
-            _factory.PrepareAhead(zeroed: (_end - _begunAt) / _syncs < SmallSync);
+            _factory.PrepareAhead(zeroed: (_end - _startOffset) / _syncs < SmallSync);
         }
 
         if (_buffer.Length > BufferBytes)
@@ -134,10 +134,10 @@ _lastTerm = entry.Term;
     /// before is void.
     /// </summary>
     /// <returns>The segment.</returns>
-    public Segment BeginAnew(long index, long term)
+    public Segment Reset(long index, long term)
     {
-        _active = _factory.Begin(_active, index, term, _end, 0, anew: true);
-        _end = _synced = _begunAt = SegmentHeader.RecordsBegin;
+        _active = _factory.Create(_active, index, term, _end, 0, isReset: true);
+        _end = _synced = _startOffset = SegmentHeader.RecordsBegin;
         _syncs = 0;
 _lastIndex = index;
 _lastTerm = term;
@@ -149,8 +149,8 @@ _lastTerm = term;
         Flush();
         _active.File.Sync();
         _active.End = _end;
-        _active = _factory.Begin(_active, _lastIndex, _lastTerm, _end, size);
-        _end = _synced = _begunAt = SegmentHeader.RecordsBegin;
+        _active = _factory.Create(_active, _lastIndex, _lastTerm, _end, size);
+        _end = _synced = _startOffset = SegmentHeader.RecordsBegin;
         _syncs = 0;
     }
 
@@ -159,7 +159,7 @@ _lastTerm = term;
         if (_buffered > 0)
         {
             _active.File.Write(_end - _buffered, _buffer.AsSpan(0, _buffered));
-            _untold += _buffered;
+            _unreportedBytes += _buffered;
             _buffered = 0;
         }
     }

@@ -11,11 +11,11 @@ public sealed partial class SegmentedLog
         var entries = new List<LogEntry>();
         long budget = maximumBytes;
         var next = first;
-        while (next <= last && TakeRun(next, last, ref budget, entries) is { } run)
+        while (next <= last && ReadRecentOrLocate(next, last, ref budget, entries) is { } run)
         {
-            var whole = ReadRun(run, ref budget, entries);
+            var isComplete = ReadRun(run, ref budget, entries);
             next += run.Offsets.Length;
-            if (!whole || budget <= 0)
+            if (!isComplete || budget <= 0)
             {
                 break;
             }
@@ -28,7 +28,7 @@ public sealed partial class SegmentedLog
     /// Copies entries from memory. If the next entry is not in memory, locates it and its successors on disk instead.
     /// </summary>
     /// <returns>What to read from the disk; null when everything is in <paramref name="entries"/>.</returns>
-    private DiskRun? TakeRun(long next, long last, ref long budget, List<LogEntry> entries)
+    private DiskRun? ReadRecentOrLocate(long next, long last, ref long budget, List<LogEntry> entries)
     {
         lock (_gate)
         {
@@ -41,7 +41,7 @@ public sealed partial class SegmentedLog
 
             if (next >= _recent.First)
             {
-                TakeRecent(next, last, ref budget, entries);
+                ReadRecent(next, last, ref budget, entries);
                 return null;
             }
 
@@ -73,7 +73,7 @@ var end = segment.End;
         }
     }
 
-    private void TakeRecent(long next, long last, ref long budget, List<LogEntry> entries)
+    private void ReadRecent(long next, long last, ref long budget, List<LogEntry> entries)
     {
         var until = next;
         for (; until <= last; until++)

@@ -16,21 +16,21 @@ public sealed partial class SegmentedLog
     // Guarded by the lock, like the fields in SegmentedLog.cs.
     private bool _writerWaits;
     private bool _waitsForPulse;
-    private bool _penIsOut;
+    private bool _callerIsWriting;
     private bool _stopping;
-    private bool _dropAsked;
+    private bool _dropRequested;
     private long _dropBefore;
     private long _batches;
     private long _markedAfter = -1;
 
     // The lowest index at which the log was truncated while the current batch was being written outside the lock.
-    private long _cutSinceTaken = long.MaxValue;
+    private long _truncatedDuringBatch = long.MaxValue;
 
-    private bool HasWork => _pending.Count > 0 || _stopping || _dropAsked || _anew is not null || _failure is not null;
+    private bool HasWork => _pending.Count > 0 || _stopping || _dropRequested || _pendingReset is not null || _failure is not null;
 
     private void WakeWriter()
     {
-        if (_writerWaits && !_penIsOut && HasWork)
+        if (_writerWaits && !_callerIsWriting && HasWork)
         {
             Monitor.Pulse(_gate);
         }
@@ -43,7 +43,7 @@ public sealed partial class SegmentedLog
     {
         try
         {
-            while (TakeBatch(out var work, out var anew))
+            while (TakeBatch(out var work, out var reset))
             {
                 if (work == Work.Mark)
                 {
@@ -51,9 +51,9 @@ public sealed partial class SegmentedLog
                     continue;
                 }
 
-                if (anew is not null)
+                if (reset is not null)
                 {
-                    BeginAnewOnDisk(anew);
+                    ResetOnDisk(reset);
                 }
 
                 WriteBatch();
@@ -82,7 +82,7 @@ public sealed partial class SegmentedLog
     /// Writes the batch on the caller's thread, which has taken over from the writer thread, and then hands writing
     /// back.
     /// </summary>
-    private void WriteHere()
+    private void WriteOnCallerThread()
     {
         try
         {
@@ -97,8 +97,8 @@ public sealed partial class SegmentedLog
 
         lock (_gate)
         {
-            _penIsOut = false;
-            _dropAsked |= _dropBefore > 0 && _index.HasBefore(_dropBefore);
+            _callerIsWriting = false;
+            _dropRequested |= _dropBefore > 0 && _index.HasBefore(_dropBefore);
 
             if (_waitsForPulse || HasWork)
             {
@@ -139,31 +139,31 @@ public sealed partial class SegmentedLog
 
     /// <summary>Waits for something to do and takes all of it.</summary>
     /// <param name="work">What is to be done.</param>
-    /// <param name="anew">A reset to perform before the batch is written; null for none.</param>
+    /// <param name="reset">A reset to perform before the batch is written; null for none.</param>
     /// <returns>False when everything is done and the log is to be closed.</returns>
-    private bool TakeBatch(out Work work, out NewBeginning? anew)
+    private bool TakeBatch(out Work work, out NewBeginning? reset)
     {
         lock (_gate)
         {
-            while (_penIsOut || !HasWork)
+            while (_callerIsWriting || !HasWork)
             {
                 var batches = _batches;
                 _writerWaits = true;
-                _waitsForPulse = _penIsOut || _markedAfter == batches;
+                _waitsForPulse = _callerIsWriting || _markedAfter == batches;
                 var woken = Monitor.Wait(_gate, _waitsForPulse ? Timeout.InfiniteTimeSpan : _options.MarkAfter);
                 _writerWaits = _waitsForPulse = false;
-                if (!woken && !_penIsOut && !HasWork && _batches == batches)
+                if (!woken && !_callerIsWriting && !HasWork && _batches == batches)
                 {
                     work = Work.Mark;
-anew = null;
+reset = null;
 _markedAfter = batches;
                     return true;
                 }
             }
 
             work = Work.Write;
-anew = _anew;
-            if (_failure is not null || (_stopping && _pending.Count == 0 && !_dropAsked && anew is null))
+reset = _pendingReset;
+            if (_failure is not null || (_stopping && _pending.Count == 0 && !_dropRequested && reset is null))
             {
                 return false;
             }
@@ -177,7 +177,7 @@ anew = _anew;
     private void TakePending()
     {
         (_batch, _pending) = (_pending, _batch);
-        _cutSinceTaken = long.MaxValue;
+        _truncatedDuringBatch = long.MaxValue;
         _batches++;
     }
 
@@ -188,7 +188,7 @@ anew = _anew;
     {
         lock (_gate)
         {
-            if (_anew is not null)
+            if (_pendingReset is not null)
             {
                 Discard(_locations);
                 return;
@@ -200,8 +200,8 @@ anew = _anew;
             }
 
             // Entries that were truncated while they were being written are on disk, but no longer in the log.
-            _index.CutFrom(_cutSinceTaken);
-            Volatile.Write(ref _syncedIndex, Math.Min(_batch[^1].Entry.Index, _cutSinceTaken - 1));
+            _index.TruncateFrom(_truncatedDuringBatch);
+            Volatile.Write(ref _syncedIndex, Math.Min(_batch[^1].Entry.Index, _truncatedDuringBatch - 1));
             _recent.Evict(_syncedIndex);
             _waiters.TakeUpTo(_syncedIndex, _synced);
         }
@@ -213,15 +213,15 @@ anew = _anew;
         IReadOnlyList<Segment> dropped;
         lock (_gate)
         {
-            if (_dropBefore == 0 || _anew is not null || _cutSinceTaken != long.MaxValue)
+            if (_dropBefore == 0 || _pendingReset is not null || _truncatedDuringBatch != long.MaxValue)
             {
                 // While a truncation is not on disk, a segment that looks unused may be needed after a crash. The
                 // truncation's record is pending, so this method runs again soon.
                 return;
             }
 
-            _dropAsked = false;
-            dropped = _index.TakeBefore(_dropBefore);
+            _dropRequested = false;
+            dropped = _index.RemoveBefore(_dropBefore);
             var last = dropped.LastOrDefault(segment => segment.Count > 0);
             if (last is not null)
             {
@@ -268,11 +268,11 @@ anew = _anew;
             waiter.Fail(Closed());
         }
 
-        _anew?.Done.SetException(Closed());
+        _pendingReset?.Done.SetException(Closed());
 
         _factory.Dispose();
-        _options.Note?.Dispose();
-        foreach (var segment in _index.Segments.Concat(_void))
+        _options.SyncMarker?.Dispose();
+        foreach (var segment in _index.Segments.Concat(_voidSegments))
         {
             segment.Release();
         }

@@ -74,11 +74,11 @@ _syncedIndex = _terms.Last;
     }
 
     /// <inheritdoc/>
-    public long FirstKeeping(long bytes)
+    public long FirstIndexRetaining(long bytes)
     {
         lock (_gate)
         {
-            return _index.FirstKeeping(bytes);
+            return _index.FirstIndexRetaining(bytes);
         }
     }
 
@@ -99,7 +99,7 @@ _syncedIndex = _terms.Last;
             ThrowIfUnusable();
             CheckEntry(term, _terms.LastTerm, payload.Length);
             var index = _lastIndex + 1;
-            Take(new LogEntry(index, term, kind, payload));
+            AddEntry(new LogEntry(index, term, kind, payload));
             WakeWriter();
             return index;
         }
@@ -108,16 +108,16 @@ _syncedIndex = _terms.Last;
     /// <inheritdoc/>
     public ValueTask<bool> StoreAsync(ReadOnlySpan<LogEntry> entries, long last, long committed)
     {
-        List<SyncWaiter>? cutOff;
+        List<SyncWaiter>? truncatedWaiters;
         ValueTask<bool> stored;
         var writesHere = false;
         lock (_gate)
         {
-            cutOff = TakeNew(entries, committed);
+            truncatedWaiters = AddMissing(entries, committed);
             stored = WaitForSync(last, onWriter: true);
-            if (_pending.Count > 0 && _writerWaits && !_penIsOut && _anew is null)
+            if (_pending.Count > 0 && _writerWaits && !_callerIsWriting && _pendingReset is null)
             {
-                writesHere = _penIsOut = true;
+                writesHere = _callerIsWriting = true;
                 TakePending();
             }
             else
@@ -126,19 +126,19 @@ _syncedIndex = _terms.Last;
             }
         }
 
-        Complete(cutOff, synced: false);
+        Complete(truncatedWaiters, synced: false);
 #if CHAOS
         if (writesHere && StateMachine.Mutant.Is(StateMachine.Mutant.AcknowledgeBeforeFlush))
         {
             // A follower that syncs on this thread can't respond before the sync, however early its waiter completes.
-            BackgroundTasks.Forget("log write", OnFailure.EndNode, Task.Run(WriteHere));
+            BackgroundTasks.Forget("log write", OnFailure.EndNode, Task.Run(WriteOnCallerThread));
             return stored;
         }
 
 #endif
         if (writesHere)
         {
-            WriteHere();
+            WriteOnCallerThread();
         }
 
         return stored;
@@ -169,7 +169,7 @@ _syncedIndex = _terms.Last;
             if (index > _dropBefore)
             {
                 _dropBefore = index;
-_dropAsked = true;
+_dropRequested = true;
                 WakeWriter();
             }
         }
@@ -203,7 +203,7 @@ _dropAsked = true;
             var recovered = LogRecovery.Run(disk, folder);
             if (recovered.Index.Segments is [.., var last])
             {
-                options.Note?.Check(last, recovered.Terms.Last);
+                options.SyncMarker?.Check(last, recovered.Terms.Last);
             }
 
             var writer = LogOpening.Prepare(disk, folder, recovered, factory, options, mayBeGone);
@@ -247,40 +247,40 @@ return _waiters.Add(index, onWriter).Task;
 
     /// <summary>Adds those of a leader's entries that the log lacks, and truncates conflicting ones.</summary>
     /// <returns>The waiters for truncated entries; null for none.</returns>
-    private List<SyncWaiter>? TakeNew(ReadOnlySpan<LogEntry> entries, long committed)
+    private List<SyncWaiter>? AddMissing(ReadOnlySpan<LogEntry> entries, long committed)
     {
         ThrowIfUnusable();
-        var held = CountHeld(entries, committed);
+        var present = CountPresent(entries, committed);
 #if CHAOS
         if (StateMachine.Mutant.Is(StateMachine.Mutant.TruncateOnRepeat))
         {
-            held = 0;
+            present = 0;
         }
 
 #endif
-        if (held == entries.Length)
+        if (present == entries.Length)
         {
             return null;
         }
 
-        var news = entries[held..];
-        CheckConsecutive(news);
-        var cutOff = news[0].Index <= _lastIndex ? CutFrom(news[0].Index) : null;
-        foreach (ref readonly var entry in news)
+        var missing = entries[present..];
+        CheckConsecutive(missing);
+        var truncatedWaiters = missing[0].Index <= _lastIndex ? TruncateFrom(missing[0].Index) : null;
+        foreach (ref readonly var entry in missing)
         {
-            Take(entry);
+            AddEntry(entry);
         }
 
-        return cutOff;
+        return truncatedWaiters;
     }
 
     /// <summary>How many of <paramref name="entries"/>, from the first on, the log has with the same term, or has dropped.</summary>
-    private int CountHeld(ReadOnlySpan<LogEntry> entries, long committed)
+    private int CountPresent(ReadOnlySpan<LogEntry> entries, long committed)
     {
-        var held = 0;
-        for (; held < entries.Length && entries[held].Index <= _lastIndex; held++)
+        var present = 0;
+        for (; present < entries.Length && entries[present].Index <= _lastIndex; present++)
         {
-            var entry = entries[held];
+            var entry = entries[present];
             if (entry.Index >= _terms.Floor && _terms.TermAt(entry.Index) != entry.Term)
             {
                 Invariant.Holds(
@@ -290,7 +290,7 @@ return _waiters.Add(index, onWriter).Task;
             }
         }
 
-        return held;
+        return present;
     }
 
     private void CheckConsecutive(ReadOnlySpan<LogEntry> entries)
@@ -306,7 +306,7 @@ var term = _terms.TermAt(entries[0].Index - 1) ?? 0;
         }
     }
 
-    private void Take(in LogEntry entry)
+    private void AddEntry(in LogEntry entry)
     {
         _pending.Add(new Pending(entry, _terms.LastTerm));
         _recent.Add(entry);
@@ -318,17 +318,17 @@ var term = _terms.TermAt(entries[0].Index - 1) ?? 0;
     /// Truncates the log in memory. On disk, the record that replaces the first truncated entry has the same effect.
     /// </summary>
     /// <returns>The waiters for truncated entries.</returns>
-    private List<SyncWaiter> CutFrom(long index)
+    private List<SyncWaiter> TruncateFrom(long index)
     {
-        _index.CutFrom(index);
-        _recent.CutFrom(index);
-        _terms.CutFrom(index);
+        _index.TruncateFrom(index);
+        _recent.TruncateFrom(index);
+        _terms.TruncateFrom(index);
         Volatile.Write(ref _syncedIndex, Math.Min(_syncedIndex, index - 1));
         Volatile.Write(ref _lastIndex, index - 1);
-        _cutSinceTaken = Math.Min(_cutSinceTaken, index);
-        var cutOff = new List<SyncWaiter>();
-        _waiters.TakeFrom(index, cutOff);
-        return cutOff;
+        _truncatedDuringBatch = Math.Min(_truncatedDuringBatch, index);
+        var truncatedWaiters = new List<SyncWaiter>();
+        _waiters.TakeFrom(index, truncatedWaiters);
+        return truncatedWaiters;
     }
 
     private void ThrowIfUnusable()

@@ -31,7 +31,7 @@ public sealed record SegmentedLogOptions
     public Action<TimeSpan, long>? Synced { get; init; }
 
     /// <summary>The file that records how far the log was synced; null for none.</summary>
-    internal SyncNote? Note { get; init; }
+    internal SyncMarker? SyncMarker { get; init; }
 
     internal void Check()
     {

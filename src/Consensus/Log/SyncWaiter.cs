@@ -49,7 +49,7 @@ internal sealed class SyncWaiter(SyncWaiterPool pool) : IValueTaskSource<bool>
 /// <summary>A pool of idle waiters.</summary>
 internal sealed class SyncWaiterPool
 {
-    private const int Most = 1024;
+    private const int MaxIdle = 1024;
 
     private readonly Stack<SyncWaiter> _idle = [];
     private readonly Lock _gate = new();
@@ -71,7 +71,7 @@ internal sealed class SyncWaiterPool
     {
         lock (_gate)
         {
-            if (_idle.Count < Most)
+            if (_idle.Count < MaxIdle)
             {
                 _idle.Push(waiter);
             }

@@ -57,7 +57,7 @@ var high = _runs.Count - 1;
     /// <summary>
     /// Removes the indexes from <paramref name="index"/> on, which must be above <see cref="Floor"/>.
     /// </summary>
-    public void CutFrom(long index)
+    public void TruncateFrom(long index)
     {
         while (_runs[^1].First >= index)
         {

@@ -21,12 +21,12 @@ internal readonly record struct Vote(long Sequence, long Term, ReadOnlyMemory<by
 internal static class VoteFile
 {
     public const int CopyBytes = 512;
-    public const int CopyDistance = 4096;
-    public const int Bytes = CopyDistance + CopyBytes;
+    public const int ReplicaDistance = 4096;
+    public const int Bytes = ReplicaDistance + CopyBytes;
 
     private const int Version = 1;
-    private const int NameBegins = 32;
-    private const int Checked = NameBegins + Vote.MaximumName;
+    private const int NameOffset = 32;
+    private const int ChecksumOffset = NameOffset + Vote.MaximumName;
 
     private static ReadOnlySpan<byte> Magic => "RAFTVOTE"u8;
 
@@ -38,8 +38,8 @@ internal static class VoteFile
         BinaryPrimitives.WriteInt32LittleEndian(target[12..], vote.VotedFor.Length);
         BinaryPrimitives.WriteInt64LittleEndian(target[16..], vote.Sequence);
         BinaryPrimitives.WriteInt64LittleEndian(target[24..], vote.Term);
-        vote.VotedFor.Span.CopyTo(target[NameBegins..]);
-        BinaryPrimitives.WriteUInt64LittleEndian(target[Checked..], XxHash3.HashToUInt64(target[..Checked], offset));
+        vote.VotedFor.Span.CopyTo(target[NameOffset..]);
+        BinaryPrimitives.WriteUInt64LittleEndian(target[ChecksumOffset..], XxHash3.HashToUInt64(target[..ChecksumOffset], offset));
     }
 
     /// <summary>Reads one copy.</summary>
@@ -48,7 +48,7 @@ internal static class VoteFile
     {
         if (source.Length < CopyBytes
             || !source[..8].SequenceEqual(Magic)
-            || XxHash3.HashToUInt64(source[..Checked], offset) != BinaryPrimitives.ReadUInt64LittleEndian(source[Checked..])
+            || XxHash3.HashToUInt64(source[..ChecksumOffset], offset) != BinaryPrimitives.ReadUInt64LittleEndian(source[ChecksumOffset..])
             || BinaryPrimitives.ReadInt32LittleEndian(source[8..]) != Version)
         {
             return null;
@@ -60,7 +60,7 @@ internal static class VoteFile
             : new Vote(
                 BinaryPrimitives.ReadInt64LittleEndian(source[16..]),
                 BinaryPrimitives.ReadInt64LittleEndian(source[24..]),
-                source.Slice(NameBegins, length).ToArray());
+                source.Slice(NameOffset, length).ToArray());
     }
 
     /// <summary>Reads both copies of an open file.</summary>
@@ -70,7 +70,7 @@ internal static class VoteFile
         var read = file.Read(0, bytes);
         return (
             TryRead(bytes.AsSpan(0, Math.Min(read, CopyBytes)), 0),
-            TryRead(bytes.AsSpan(CopyDistance, Math.Clamp(read - CopyDistance, 0, CopyBytes)), CopyDistance));
+            TryRead(bytes.AsSpan(ReplicaDistance, Math.Clamp(read - ReplicaDistance, 0, CopyBytes)), ReplicaDistance));
     }
 
     /// <summary>The newer of the intact copies.</summary>

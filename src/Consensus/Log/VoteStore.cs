@@ -35,7 +35,7 @@ _fatal = fatal;
     /// Whether one of the two copies was unreadable or outdated at opening, and was rewritten from the other. That
     /// follows a crash, or is a sign of a failing disk.
     /// </summary>
-    public bool WasMended { get; private set; }
+    public bool WasRepaired { get; private set; }
 
     /// <summary>Opens the vote in <paramref name="folder"/>, or makes a new one there. To be called before <see cref="SegmentedLog.Open(string, SegmentedLogOptions, Action{int, string}?, bool)"/>.</summary>
     /// <param name="folder">The log's folder; made when it is missing.</param>
@@ -69,7 +69,7 @@ _fatal = fatal;
             try
             {
                 WriteCopy(_file, vote, 0);
-                WriteCopy(_file, vote, VoteFile.CopyDistance);
+                WriteCopy(_file, vote, VoteFile.ReplicaDistance);
             }
             catch (DiskException thrown)
             {
@@ -110,7 +110,7 @@ _fatal = fatal;
         using (var file = disk.Open(Path.Combine(folder, LogFolder.NewVote), DiskOpen.Create))
         {
             WriteCopy(file, default, 0);
-            WriteCopy(file, default, VoteFile.CopyDistance);
+            WriteCopy(file, default, VoteFile.ReplicaDistance);
         }
 
         disk.Rename(Path.Combine(folder, LogFolder.NewVote), Path.Combine(folder, LogFolder.Vote));
@@ -165,15 +165,15 @@ _fatal = fatal;
         {
             // The second copy may have reached only the page cache, if the process ended or its sync failed.
             WriteCopy(_file, vote, 0);
-            WriteCopy(_file, vote, VoteFile.CopyDistance);
+            WriteCopy(_file, vote, VoteFile.ReplicaDistance);
             return;
         }
 
         // The stale copy first, so that at no moment both are at risk.
-        WasMended = true;
+        WasRepaired = true;
         var firstIsNewest = first?.Sequence == vote.Sequence;
-        WriteCopy(_file, vote, firstIsNewest ? VoteFile.CopyDistance : 0);
-        WriteCopy(_file, vote, firstIsNewest ? 0 : VoteFile.CopyDistance);
+        WriteCopy(_file, vote, firstIsNewest ? VoteFile.ReplicaDistance : 0);
+        WriteCopy(_file, vote, firstIsNewest ? 0 : VoteFile.ReplicaDistance);
     }
 
     /// <summary>The saved vote, boxed so that it can be replaced atomically.</summary>

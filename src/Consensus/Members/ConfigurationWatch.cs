@@ -16,7 +16,7 @@ internal sealed class ConfigurationWatch(
     CallerMembership callers,
     RaftNode raft,
     Rebuild rebuild,
-    Action<int, string> stopOverRows)
+    Action<int, string> stopOnStoreFailure)
 {
     private readonly TaskCompletionSource<string> _removed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private ClusterConfiguration? _adopted;
@@ -39,13 +39,13 @@ internal sealed class ConfigurationWatch(
         Volatile.Write(ref _adopted, null);
         if (configuration.StateVersion > options.StateVersion)
         {
-            stopOverRows(ExitCode.DataFolder, ExclusionMessages.TooNew(options.Self.Id, configuration.StateVersion, options.StateVersion));
+            stopOnStoreFailure(ExitCode.DataFolder, ExclusionMessages.TooNew(options.Self.Id, configuration.StateVersion, options.StateVersion));
             throw new OperationCanceledException("this node is stopping");
         }
 
         try
         {
-            await raft.AdoptAsync(configuration, () => rebuild.IsOver).ConfigureAwait(false);
+            await raft.AdoptAsync(configuration, () => rebuild.IsComplete).ConfigureAwait(false);
             Volatile.Write(ref _adopted, configuration);
         }
         catch (ObjectDisposedException)
@@ -55,7 +55,7 @@ internal sealed class ConfigurationWatch(
     }
 
     /// <summary>Called when another node reports that this one was removed.</summary>
-    public void ToldRemoved(long index, string message)
+    public void OnRemovalReported(long index, string message)
     {
         if (index >= callers.Newest)
         {
@@ -64,12 +64,12 @@ internal sealed class ConfigurationWatch(
     }
 
     /// <summary>Records the commit index that a leader has sent.</summary>
-    public void HeardCommit(long index) => Volatile.Write(ref _leaderCommit, index);
+    public void RecordLeaderCommit(long index) => Volatile.Write(ref _leaderCommit, index);
 
     /// <summary>Checks whether a configuration that is committed here has removed this node.</summary>
     /// <param name="reached">This node's commit index.</param>
     /// <remarks>A node that catches up may pass an old removal, after which it was added again.</remarks>
-    public void LookForRemoval(long reached)
+    public void CheckForRemoval(long reached)
     {
         var committed = callers.Committed;
         if (_removed.Task.IsCompleted || committed.Configuration.Find(options.Self.Id) is not null)

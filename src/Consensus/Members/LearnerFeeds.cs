@@ -17,7 +17,7 @@ internal sealed class LearnerFeeds(
     /// <summary>
     /// How long the leader tries to notify a removed member. After that, other nodes tell it when it calls them.
     /// </summary>
-    private static readonly TimeSpan _farewell = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan _removalNoticeTimeout = TimeSpan.FromSeconds(30);
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly Lock _gate = new();
@@ -32,7 +32,7 @@ internal sealed class LearnerFeeds(
     /// <summary>
     /// Starts a feed for each member that needs one and has none. Called periodically, and when the members change.
     /// </summary>
-    public void Look()
+    public void StartFeeds()
     {
         if (!raft.IsLeading || _stopping.IsCancellationRequested)
         {
@@ -42,9 +42,9 @@ internal sealed class LearnerFeeds(
         var term = persistent.LeaderTerm;
         lock (_gate)
         {
-            foreach (var over in _running.Where(run => run.Value.IsCompleted).Select(run => run.Key).ToArray())
+            foreach (var finished in _running.Where(run => run.Value.IsCompleted).Select(run => run.Key).ToArray())
             {
-                _running.Remove(over);
+                _running.Remove(finished);
             }
 
             foreach (var peer in peers.All.Except(peers.Voters).Concat(_leaving.Keys).Where(peer => peer.IsRemote))
@@ -68,23 +68,23 @@ internal sealed class LearnerFeeds(
     }
 
     /// <summary>Called with the members that were removed or have changed their address.</summary>
-    public void Left(IReadOnlyList<PeerMember> gone)
+    public void OnMembersLeft(IReadOnlyList<PeerMember> gone)
     {
         lock (_gate)
         {
             _leaving = _leaving.AddRange(gone.Select(peer => KeyValuePair.Create(peer, time.GetTimestamp())));
         }
 
-        Look();
-        CloseThoseDone();
+        StartFeeds();
+        CloseFinishedLinks();
     }
 
     /// <summary>Closes the links to former members that need no notification any more, or can't get one.</summary>
-    public void CloseThoseDone()
+    public void CloseFinishedLinks()
     {
         foreach (var (peer, since) in _leaving)
         {
-            if (!raft.IsLeading || !peer.IsRemote || peers.Find(peer.Member.Id) is not null || time.GetElapsedTime(since) > _farewell)
+            if (!raft.IsLeading || !peer.IsRemote || peers.Find(peer.Member.Id) is not null || time.GetElapsedTime(since) > _removalNoticeTimeout)
             {
                 Close(peer);
             }
@@ -114,11 +114,11 @@ internal sealed class LearnerFeeds(
     {
         try
         {
-            while (raft.IsLeading && persistent.LeaderTerm == term && IsWanted(peer))
+            while (raft.IsLeading && persistent.LeaderTerm == term && NeedsFeed(peer))
             {
                 var committed = progress.Committed;
                 var fed = await FeedOnceAsync(peer, term, committed).ConfigureAwait(false);
-                if (fed == LearnerProgress.All && IsToldOff(peer, committed))
+                if (fed == LearnerProgress.All && KnowsOfRemoval(peer, committed))
                 {
                     Close(peer);
                     return;
@@ -149,10 +149,10 @@ internal sealed class LearnerFeeds(
         }
     }
 
-    private bool IsWanted(PeerMember peer) =>
+    private bool NeedsFeed(PeerMember peer) =>
         _leaving.ContainsKey(peer) || (peers.All.Contains(peer) && !peers.Voters.Contains(peer));
 
-    private bool IsToldOff(PeerMember peer, long committed) =>
+    private bool KnowsOfRemoval(PeerMember peer, long committed) =>
         _leaving.ContainsKey(peer) && configurations.NewestUpTo(log, committed).Configuration.Find(peer.Member.Id) is null;
 
     private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);

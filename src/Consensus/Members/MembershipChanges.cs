@@ -24,7 +24,7 @@ namespace RaftCluster.Node.Consensus.Members;
 /// <param name="adopt">Makes the library use a configuration; the newest in the log when null.</param>
 /// <param name="handOver">Hands the leadership over.</param>
 /// <param name="stateVersion">The newest entry format that this node can apply.</param>
-/// <param name="young">How long a new leader may need to hear from all members.</param>
+/// <param name="settleTime">How long a new leader may need to hear from all members.</param>
 /// <param name="time">The clock.</param>
 /// <param name="logger">Where it logs.</param>
 internal sealed partial class MembershipChanges(
@@ -39,7 +39,7 @@ internal sealed partial class MembershipChanges(
     Func<ClusterConfiguration?, Task> adopt,
     Func<CancellationToken, ValueTask<LeadershipResult>> handOver,
     int stateVersion,
-    TimeSpan young,
+    TimeSpan settleTime,
     TimeProvider time,
     ILogger logger)
 {
@@ -48,16 +48,16 @@ internal sealed partial class MembershipChanges(
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(5);
 
     private readonly ReplicaGate _replicas = new(rules, time);
-    private int _underWay;
+    private int _inProgress;
     private long _ledSince;
 
     /// <summary>
     /// The replicas of tables without a leader, which the voters store; null while this node serves none.
     /// </summary>
-    public ICopyDuties? Copies
+    public IReplicaHandler? Replicas
     {
-        get => _replicas.Duties;
-        set => _replicas.Duties = value;
+        get => _replicas.Handler;
+        set => _replicas.Handler = value;
     }
 
     /// <summary>What this node, as the leader, knows of the members now.</summary>
@@ -111,16 +111,16 @@ var newest = configurations.Newest(log);
                 return await ConcludeAsync(change, decision, cancellation).ConfigureAwait(false);
             }
 
-            var verdict = await _replicas.AwaitAsync(change, next, () => View, cancellation).ConfigureAwait(false);
-            if (verdict.Refusal is { } waits)
+            var verdict = await _replicas.WaitUntilReadyAsync(change, next, () => View, cancellation).ConfigureAwait(false);
+            if (verdict.Rejection is { } rejection)
             {
-                return LeadsIn(term) ? waits : new MembershipAnswer.NotLeader();
+                return LeadsIn(term) ? rejection : new MembershipAnswer.NotLeader();
             }
 
-            var answer = await CommitAsync(term, before, change, cancellation).ConfigureAwait(false);
-            if (verdict.Warning is not { } warning || answer is not MembershipAnswer.Done { Changed: true } done)
+            var response = await CommitAsync(term, before, change, cancellation).ConfigureAwait(false);
+            if (verdict.Warning is not { } warning || response is not MembershipAnswer.Done { Changed: true } done)
             {
-                return answer;
+                return response;
             }
 
             Log.RemovedAsDead(logger, warning);
@@ -134,7 +134,7 @@ var newest = configurations.Newest(log);
     }
 
     /// <summary>Called when this node was elected.</summary>
-    public void Elected() => Volatile.Write(ref _ledSince, time.GetTimestamp());
+    public void OnElected() => Volatile.Write(ref _ledSince, time.GetTimestamp());
 
     /// <summary>
     /// Decides on a change. A rejection due to a member's state is retried briefly if the next heartbeat may change
@@ -142,15 +142,15 @@ var newest = configurations.Newest(log);
     /// </summary>
     private async ValueTask<MembershipDecision> DecideAsync(MemberChange change, CancellationToken cancellation)
     {
-        var begun = time.GetTimestamp();
+        var started = time.GetTimestamp();
         while (true)
         {
             var view = View;
             var decision = rules.Decide(view, change);
-            var mayChange = view.LedFor < young || (time.GetElapsedTime(begun) < young && IsAnyInFlux(view));
+            var mayChange = view.LedFor < settleTime || (time.GetElapsedTime(started) < settleTime && IsAnyInFlux(view));
             var dependsOnMembers = decision is MembershipDecision.Refuse
             {
-                Reason: MembershipRefusal.WouldLoseQuorum or MembershipRefusal.LearnerBehind or MembershipRefusal.MembersTooOld,
+                Reason: MembershipRejection.WouldLoseQuorum or MembershipRejection.LearnerBehind or MembershipRejection.MembersTooOld,
             };
             if (!dependsOnMembers || !mayChange || cancellation.IsCancellationRequested)
             {
@@ -162,7 +162,7 @@ var newest = configurations.Newest(log);
     }
 
     private bool IsAnyInFlux(MembershipView view) => view.Current.Members.Any(
-        member => view.HealthOf(member.Id) is var health && health.LastContact <= young
+        member => view.HealthOf(member.Id) is var health && health.LastContact <= settleTime
             && (health.IsRecovering || health.HasFailed));
 
     private bool LeadsIn(long term) => raft.LeadsWithCommit && raft.Term == term;
@@ -171,9 +171,9 @@ var newest = configurations.Newest(log);
     private async ValueTask<MembershipAnswer> CommitAsync(
         long term, ConfigurationAt before, MemberChange change, CancellationToken cancellation)
     {
-        if (Interlocked.Exchange(ref _underWay, 1) != 0)
+        if (Interlocked.Exchange(ref _inProgress, 1) != 0)
         {
-            return new MembershipAnswer.Refused(MembershipRefusal.ChangeInProgress, AnotherChange);
+            return new MembershipAnswer.Refused(MembershipRejection.ChangeInProgress, AnotherChange);
         }
 
         try
@@ -191,11 +191,11 @@ var newest = configurations.Newest(log);
 
             return configurations.Newest(log).Index == before.Index
                 ? await ProposeAsync(term, next, cancellation).ConfigureAwait(false)
-                : new MembershipAnswer.Refused(MembershipRefusal.ChangeInProgress, AnotherChange);
+                : new MembershipAnswer.Refused(MembershipRejection.ChangeInProgress, AnotherChange);
         }
         finally
         {
-            Volatile.Write(ref _underWay, 0);
+            Volatile.Write(ref _inProgress, 0);
         }
     }
 
@@ -207,13 +207,13 @@ var newest = configurations.Newest(log);
         {
             case MembershipDecision.Nothing:
                 return new MembershipAnswer.Done(configurations.NewestUpTo(log, progress.Committed), Changed: false);
-            case MembershipDecision.Refuse no:
-                return new MembershipAnswer.Refused(no.Reason, no.Detail);
+            case MembershipDecision.Refuse rejection:
+                return new MembershipAnswer.Refused(rejection.Reason, rejection.Detail);
             case MembershipDecision.HandOverFirst:
                 Log.HandsOver(logger, change.Id);
-                return await handOver(cancellation).ConfigureAwait(false) is LeadershipResult.Refused stays
+                return await handOver(cancellation).ConfigureAwait(false) is LeadershipResult.Refused rejected
                     ? new MembershipAnswer.Refused(
-                        MembershipRefusal.NobodyToLead, $"{change.Id} leads, and can't hand over: {stays.Why}")
+                        MembershipRejection.NobodyToLead, $"{change.Id} leads, and can't hand over: {rejected.Why}")
                     : new MembershipAnswer.NotLeader();
             default:
                 throw new StateMachine.InvariantException($"no way to carry out {decision}");
@@ -243,10 +243,10 @@ var newest = configurations.Newest(log);
         }
 
         Log.Proposed(logger, entry.Index, next.ToString(), next.StateVersion);
-        return await AwaitAsync(new ConfigurationAt(entry.Index, term, next), replication, cancellation).ConfigureAwait(false);
+        return await WaitForCommitAsync(new ConfigurationAt(entry.Index, term, next), replication, cancellation).ConfigureAwait(false);
     }
 
-    private async Task<MembershipAnswer> AwaitAsync(ConfigurationAt proposed, Task replication, CancellationToken cancellation)
+    private async Task<MembershipAnswer> WaitForCommitAsync(ConfigurationAt proposed, Task replication, CancellationToken cancellation)
     {
         try
         {
@@ -266,8 +266,8 @@ var newest = configurations.Newest(log);
             return new MembershipAnswer.Unknown("not committed within the caller's deadline");
         }
 
-        var held = configurations.NewestUpTo(log, proposed.Index);
-        if ((held.Index, held.Term) != (proposed.Index, proposed.Term))
+        var inEffect = configurations.NewestUpTo(log, proposed.Index);
+        if ((inEffect.Index, inEffect.Term) != (proposed.Index, proposed.Term))
         {
             return new MembershipAnswer.NotLeader(); // Another leader's entry took its place.
         }

@@ -56,7 +56,7 @@ internal abstract record MembershipDecision
     public sealed record HandOverFirst : MembershipDecision;
 
     /// <summary>The change is rejected.</summary>
-    public sealed record Refuse(MembershipRefusal Reason, string Detail) : MembershipDecision;
+    public sealed record Refuse(MembershipRejection Reason, string Detail) : MembershipDecision;
 }
 
 /// <summary>
@@ -64,9 +64,9 @@ internal abstract record MembershipDecision
 /// and the previous change must be committed. Then any old majority and any new majority share a node, so two leaders
 /// can't be elected. A change after which the cluster could not commit is rejected.
 /// </summary>
-/// <param name="silence">How long a member may be silent before it counts as unreachable.</param>
-/// <param name="reach">How many entries a member may lack and still count as caught up.</param>
-internal sealed class MembershipRules(TimeSpan silence, long reach)
+/// <param name="contactTimeout">How long a member may be silent before it counts as unreachable.</param>
+/// <param name="maxLag">How many entries a member may lack and still count as caught up.</param>
+internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
 {
     /// <summary>Longer than a restart usually takes, and shorter than a request may wait by default.</summary>
     private static readonly TimeSpan _deadAfter = TimeSpan.FromSeconds(4);
@@ -76,7 +76,7 @@ internal sealed class MembershipRules(TimeSpan silence, long reach)
     /// </summary>
     public MembershipDecision Decide(MembershipView view, MemberChange change)
     {
-        var decision = DecideOf(view, change);
+        var decision = DecideByKind(view, change);
         if (decision is not MembershipDecision.Propose { Next.HasNames: true } || view.Current.HasNames)
         {
             return decision;
@@ -91,27 +91,27 @@ internal sealed class MembershipRules(TimeSpan silence, long reach)
             return decision;
         }
 
-        return Refuse(
-            MembershipRefusal.MembersTooOld,
+        return Reject(
+            MembershipRejection.MembersTooOld,
             $"{string.Join(", ", older)} can't read DNS names of members, or did not say so yet: bring all nodes to this version first, and state IP addresses until then");
     }
 
-    private MembershipDecision DecideOf(MembershipView view, MemberChange change)
+    private MembershipDecision DecideByKind(MembershipView view, MemberChange change)
     {
-        var held = view.Current.Find(change.Id);
+        var existing = view.Current.Find(change.Id);
         return !view.IsCommitted
-            ? Refuse(MembershipRefusal.ChangeInProgress, "an earlier change of the membership is not committed yet")
-            : (change, held) switch
+            ? Reject(MembershipRejection.ChangeInProgress, "an earlier change of the membership is not committed yet")
+            : (change, existing) switch
             {
                 (MemberChange.Raise raise, _) => DecideRaise(view, raise),
-                (MemberChange.Add add, null) when FindPlace(view, add.Member) is { } place => DecideNew(
-                    view with { Current = view.Current.Without(place.Id) }, place with { Member = add.Member }),
+                (MemberChange.Add add, null) when FindPlaceholder(view, add.Member) is { } placeholder => DecideNew(
+                    view with { Current = view.Current.Without(placeholder.Id) }, placeholder with { Member = add.Member }),
                 (MemberChange.Add add, null) => DecideNew(view, new ConfiguredMember(add.Member, MemberRole.Learner, add.Promotion)),
                 (MemberChange.Add add, { } same) when same.Member == add.Member => new MembershipDecision.Nothing(),
-                (MemberChange.Add, { } other) => Refuse(
-                    MembershipRefusal.MemberExists,
+                (MemberChange.Add, { } other) => Reject(
+                    MembershipRejection.MemberExists,
                     $"there is a member {other.Id} at {other.Member.Url} and {other.Member.Peer}; its addresses are changed by name, and a new node gets a new name"),
-                (_, null) => Refuse(MembershipRefusal.NoSuchMember, $"there is no member {change.Id}"),
+                (_, null) => Reject(MembershipRejection.NoSuchMember, $"there is no member {change.Id}"),
                 (MemberChange.Remove, { } gone) => DecideRemoval(view, gone),
                 (MemberChange.Alter alter, { } old) => DecideAlteration(view, old, alter),
                 _ => throw new StateMachine.InvariantException($"no decision on {change}"),
@@ -122,12 +122,12 @@ internal sealed class MembershipRules(TimeSpan silence, long reach)
     /// Whether a member counts for commits and for elections: it responds, lacks little, and would vote. One that is
     /// being rebuilt needs a majority of the others again after each restart. The leader itself is always healthy.
     /// </summary>
-    public bool IsWell(MembershipView view, string id) => id == view.Leader
-        || (Responds(view, id) && view.HealthOf(id) is { IsRecovering: false, Match: > 0 } health && health.Lag <= reach);
+    public bool IsHealthy(MembershipView view, string id) => id == view.Leader
+        || (Responds(view, id) && view.HealthOf(id) is { IsRecovering: false, Match: > 0 } health && health.Lag <= maxLag);
 
     /// <summary>Whether a member responded a moment ago, and no request to it has failed since.</summary>
     public bool Responds(MembershipView view, string id) =>
-        id == view.Leader || (view.HealthOf(id) is { HasFailed: false } health && health.LastContact <= silence);
+        id == view.Leader || (view.HealthOf(id) is { HasFailed: false } health && health.LastContact <= contactTimeout);
 
     /// <summary>
     /// How much longer a member must stay silent to count as dead. Only the time for which this node has led counts,
@@ -136,11 +136,11 @@ internal sealed class MembershipRules(TimeSpan silence, long reach)
     public TimeSpan UntilDead(MembershipView view, string id)
     {
         var silent = id == view.Leader ? TimeSpan.Zero : view.HealthOf(id).LastContact ?? TimeSpan.MaxValue;
-        var limit = silence > _deadAfter ? silence : _deadAfter;
+        var limit = contactTimeout > _deadAfter ? contactTimeout : _deadAfter;
         return limit - (silent < view.LedFor ? silent : view.LedFor);
     }
 
-    private static MembershipDecision.Refuse Refuse(MembershipRefusal reason, string detail) => new(reason, detail);
+    private static MembershipDecision.Refuse Reject(MembershipRejection reason, string detail) => new(reason, detail);
 
     private static MembershipDecision DecideRaise(MembershipView view, MemberChange.Raise raise)
     {
@@ -177,8 +177,8 @@ internal sealed class MembershipRules(TimeSpan silence, long reach)
             .Select(member => member.Version == 0
                 ? $"{member.Id} has not reported its version"
                 : $"{member.Id} applies up to {member.Version}");
-        return Refuse(
-            MembershipRefusal.MembersTooOld,
+        return Reject(
+            MembershipRejection.MembersTooOld,
             $"not all members can apply entries of version {version}: {string.Join(", ", behind)}");
     }
 
@@ -186,19 +186,19 @@ internal sealed class MembershipRules(TimeSpan silence, long reach)
     /// Finds the learner that is a placeholder for a node that has not started yet. It has no vote, so replacing it
     /// changes no majority.
     /// </summary>
-    private static ConfiguredMember? FindPlace(MembershipView view, Member node) =>
+    private static ConfiguredMember? FindPlaceholder(MembershipView view, Member node) =>
         view.Current.Members.FirstOrDefault(
             member => UnstartedMember.Is(member) && member.Member.Peer.Equals(node.Peer));
 
     private static MembershipDecision DecideNew(MembershipView view, ConfiguredMember member) =>
         view.Current.Members.Length >= ClusterConfiguration.MaximumMembers
-            ? Refuse(MembershipRefusal.TooManyMembers, $"the cluster has {view.Current.Members.Length} members, and may have no more")
+            ? Reject(MembershipRejection.TooManyMembers, $"the cluster has {view.Current.Members.Length} members, and may have no more")
             : (MembershipDecision?)CheckAddresses(view, member) ?? new MembershipDecision.Propose(view.Current.With(member));
 
     private static MembershipDecision.Refuse? CheckAddresses(MembershipView view, ConfiguredMember member) =>
         view.Current.Members.FirstOrDefault(other => other.Id != member.Id
             && (other.Member.Url == member.Member.Url || other.Member.Peer.Equals(member.Member.Peer))) is { } taken
-            ? Refuse(MembershipRefusal.AddressTaken, $"{taken.Id} has {taken.Member.Url} and {taken.Member.Peer}: addresses must differ")
+            ? Reject(MembershipRejection.AddressTaken, $"{taken.Id} has {taken.Member.Url} and {taken.Member.Peer}: addresses must differ")
             : null;
 
     private MembershipDecision DecideRemoval(MembershipView view, ConfiguredMember gone) => gone.IsVoter
@@ -232,14 +232,14 @@ if (!altered.IsVoter)
 return DecideVoters(view, old, next);
 }
 
-if (IsWell(view, old.Id))
+if (IsHealthy(view, old.Id))
 {
 return DecideVoters(view, leaving: null, next);
 }
 
-return Refuse(
-                MembershipRefusal.LearnerBehind,
-                $"{old.Id} can't have a vote yet: {Describe(view, old.Id)}, and at most {reach} entries may be lacking");
+return Reject(
+                MembershipRejection.LearnerBehind,
+                $"{old.Id} can't have a vote yet: {Describe(view, old.Id)}, and at most {maxLag} entries may be lacking");
     }
 
     /// <summary>
@@ -249,19 +249,19 @@ return Refuse(
     private MembershipDecision DecideVoters(MembershipView view, ConfiguredMember? leaving, ClusterConfiguration next)
     {
         var voters = next.Voters.Select(voter => voter.Id).ToArray();
-        var well = voters.Count(id => IsWell(view, id));
+        var healthy = voters.Count(id => IsHealthy(view, id));
         if (voters.Length == 0)
         {
-            return Refuse(MembershipRefusal.WouldLoseQuorum, $"{leaving!.Id} is the last voter: without it nothing could ever be committed");
+            return Reject(MembershipRejection.WouldLoseQuorum, $"{leaving!.Id} is the last voter: without it nothing could ever be committed");
         }
 
-        if (well < next.Majority)
+        if (healthy < next.Majority)
         {
-            var unwell = voters.Where(id => !IsWell(view, id)).Select(id => $"{id} ({Describe(view, id)})");
-            return Refuse(
-                MembershipRefusal.WouldLoseQuorum,
-                $"of the {voters.Length} voters afterwards {next.Majority} would be needed, and only {well} {(well == 1 ? "is" : "are")} well; "
-                + $"not so {string.Join(", ", unwell)}");
+            var unhealthy = voters.Where(id => !IsHealthy(view, id)).Select(id => $"{id} ({Describe(view, id)})");
+            return Reject(
+                MembershipRejection.WouldLoseQuorum,
+                $"of the {voters.Length} voters afterwards {next.Majority} would be needed, and only {healthy} {(healthy == 1 ? "is" : "are")} well; "
+                + $"not so {string.Join(", ", unhealthy)}");
         }
 
         return leaving?.Id == view.Leader ? new MembershipDecision.HandOverFirst() : new MembershipDecision.Propose(next);

@@ -22,7 +22,7 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
     private readonly ConcurrentDictionary<string, long> _leaving = new(StringComparer.Ordinal);
 
     /// <summary>The replicas; null while this node serves none.</summary>
-    public ICopyDuties? Duties { get; set; }
+    public IReplicaHandler? Handler { get; set; }
 
     /// <summary>Whether a process listens at an address. The system accepts connections for a paused one too.</summary>
     public Func<PeerAddress, Task<bool>> Listens { get; init; } = ListensAsync;
@@ -32,25 +32,25 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
     /// <param name="next">The resulting configuration.</param>
     /// <param name="view">What the leader knows at the moment.</param>
     /// <param name="cancellation">Ends the wait.</param>
-    public async ValueTask<ReplicaVerdict> AwaitAsync(
+    public async ValueTask<ReplicaVerdict> WaitUntilReadyAsync(
         MemberChange change, ClusterConfiguration next, Func<MembershipView> view, CancellationToken cancellation)
     {
         var changesVoters = next.Voters.Count() != view().Current.Voters.Count();
-        if (Duties is not { } duties || !(changesVoters || change is MemberChange.Remove))
+        if (Handler is not { } handler || !(changesVoters || change is MemberChange.Remove))
         {
             return default;
         }
 
-        var begun = time.GetTimestamp();
-        var isDead = await IsDeadAsync(duties, change, view()).ConfigureAwait(false);
-        var wait = await PrepareAsync(duties, change, changesVoters, !isDead, cancellation).ConfigureAwait(false);
-        if (wait is not null && !isDead && !IsLeaving(duties, change))
+        var started = time.GetTimestamp();
+        var isDead = await IsDeadAsync(handler, change, view()).ConfigureAwait(false);
+        var wait = await PrepareAsync(handler, change, changesVoters, !isDead, cancellation).ConfigureAwait(false);
+        if (wait is not null && !isDead && !IsLeaving(handler, change))
         {
             await AwaitResponseOrDeathAsync(change.Id, view, cancellation).ConfigureAwait(false);
-            isDead = await IsDeadAsync(duties, change, view()).ConfigureAwait(false);
+            isDead = await IsDeadAsync(handler, change, view()).ConfigureAwait(false);
             if (isDead)
             {
-                wait = await PrepareAsync(duties, change, changesVoters, isAlive: false, cancellation)
+                wait = await PrepareAsync(handler, change, changesVoters, isAlive: false, cancellation)
                     .ConfigureAwait(false);
             }
         }
@@ -58,22 +58,22 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         if (wait is null)
         {
             _leaving.TryRemove(change.Id, out _);
-            var losesRows = isDead && change is MemberChange.Remove && duties.HasTables;
-            return new ReplicaVerdict(Refusal: null, losesRows ? DescribeLoss(change.Id) : null);
+            var losesRows = isDead && change is MemberChange.Remove && handler.HasTables;
+            return new ReplicaVerdict(Rejection: null, losesRows ? DescribeLoss(change.Id) : null);
         }
 
         var now = view();
         var responds = rules.Responds(now, change.Id);
         if (change is MemberChange.Remove
-            && (IsLeaving(duties, change) || (responds && now.HealthOf(change.Id).LastContact < time.GetElapsedTime(begun))))
+            && (IsLeaving(handler, change) || (responds && now.HealthOf(change.Id).LastContact < time.GetElapsedTime(started))))
         {
             _leaving[change.Id] = time.GetTimestamp();
         }
 
-        var refusal = new MembershipAnswer.Refused(
-            wait.IsFinal ? MembershipRefusal.WouldLoseQuorum : MembershipRefusal.ChangeInProgress,
-            isDead || responds || wait.IsFinal ? wait.Why : DescribeSilence(duties, change, now));
-        return new ReplicaVerdict(refusal, Warning: null);
+        var rejection = new MembershipAnswer.Refused(
+            wait.IsFinal ? MembershipRejection.WouldLoseQuorum : MembershipRejection.ChangeInProgress,
+            isDead || responds || wait.IsFinal ? wait.Why : DescribeSilence(handler, change, now));
+        return new ReplicaVerdict(rejection, Warning: null);
     }
 
     private static async Task<bool> ListensAsync(PeerAddress address)
@@ -96,10 +96,10 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         + "has, such as those with w=1, are lost";
 
     private static async ValueTask<RemovalWait?> PrepareAsync(
-        ICopyDuties duties, MemberChange change, bool changesVoters, bool isAlive, CancellationToken cancellation)
+        IReplicaHandler handler, MemberChange change, bool changesVoters, bool isAlive, CancellationToken cancellation)
     {
         if (change is MemberChange.Remove
-            && await duties.PrepareLeavingAsync(change.Id, isAlive, cancellation).ConfigureAwait(false) is { } wait)
+            && await handler.PrepareLeavingAsync(change.Id, isAlive, cancellation).ConfigureAwait(false) is { } wait)
         {
             return wait;
         }
@@ -107,37 +107,37 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         string? why = null;
         if (changesVoters)
         {
-            why = await duties.PrepareVoteChangeAsync(change.Id, isAlive, cancellation).ConfigureAwait(false);
+            why = await handler.PrepareVoteChangeAsync(change.Id, isAlive, cancellation).ConfigureAwait(false);
         }
         else if (isAlive)
         {
-            why = await duties.PrepareRemovalAsync(change.Id, cancellation).ConfigureAwait(false);
+            why = await handler.PrepareRemovalAsync(change.Id, cancellation).ConfigureAwait(false);
         }
 
         return why is null ? null : new RemovalWait(why, IsFinal: false);
     }
 
     /// <summary>A member that has begun to leave, or whose process still runs, counts as dead only on request.</summary>
-    private async ValueTask<bool> IsDeadAsync(ICopyDuties duties, MemberChange change, MembershipView view)
+    private async ValueTask<bool> IsDeadAsync(IReplicaHandler handler, MemberChange change, MembershipView view)
     {
         if (change is MemberChange.Remove { IsDead: true })
         {
             return !rules.Responds(view, change.Id);
         }
 
-        if (IsLeaving(duties, change) || rules.UntilDead(view, change.Id) > TimeSpan.Zero)
+        if (IsLeaving(handler, change) || rules.UntilDead(view, change.Id) > TimeSpan.Zero)
         {
             return false;
         }
 
         // A member that only loses its vote keeps its rows, and delivers them later.
-        return change is not MemberChange.Remove || !duties.HasTables || view.Current.Find(change.Id) is not { } member
+        return change is not MemberChange.Remove || !handler.HasTables || view.Current.Find(change.Id) is not { } member
             || !await Listens(member.Member.Peer).ConfigureAwait(false);
     }
 
-    private bool IsLeaving(ICopyDuties duties, MemberChange change) => change is MemberChange.Remove
-        && (duties.IsLeaving(change.Id)
-            || (_leaving.TryGetValue(change.Id, out var askedAt) && time.GetElapsedTime(askedAt) < _abandonedAfter));
+    private bool IsLeaving(IReplicaHandler handler, MemberChange change) => change is MemberChange.Remove
+        && (handler.IsLeaving(change.Id)
+            || (_leaving.TryGetValue(change.Id, out var requestedAt) && time.GetElapsedTime(requestedAt) < _abandonedAfter));
 
     private async Task AwaitResponseOrDeathAsync(string id, Func<MembershipView> view, CancellationToken cancellation)
     {
@@ -148,11 +148,11 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         }
     }
 
-    private string DescribeSilence(ICopyDuties duties, MemberChange change, MembershipView view)
+    private string DescribeSilence(IReplicaHandler handler, MemberChange change, MembershipView view)
     {
         var advice = $"If it is lost for good, run 'raftctl member remove {change.Id} --dead', which abandons the rows "
             + "that only it has";
-        if (IsLeaving(duties, change))
+        if (IsLeaving(handler, change))
         {
             return $"{change.Id} was handing its rows over, and does not respond now: start it again. {advice}";
         }
@@ -164,6 +164,6 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
 }
 
 /// <summary>Whether the replicas are ready for a membership change.</summary>
-/// <param name="Refusal">Why the change can't be made now; null when it can.</param>
+/// <param name="Rejection">Why the change can't be made now; null when it can.</param>
 /// <param name="Warning">What may be lost through the change; null for nothing.</param>
-internal readonly record struct ReplicaVerdict(MembershipAnswer.Refused? Refusal, string? Warning);
+internal readonly record struct ReplicaVerdict(MembershipAnswer.Refused? Rejection, string? Warning);

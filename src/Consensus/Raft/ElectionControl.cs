@@ -22,8 +22,8 @@ internal static class ElectionControl
     /// <summary>
     /// Forgets the last leader contact, so that the next candidate is judged by its log and term alone.
     /// </summary>
-    public static void ForgetHearing(RaftCluster<PeerMember> node) =>
-        Timestamp.VolatileWrite(ref LastHeard(node), _longAgo);
+    public static void ForgetLeaderContact(RaftCluster<PeerMember> node) =>
+        Timestamp.VolatileWrite(ref LastLeaderContact(node), _longAgo);
 
     /// <summary>Clears a follower's leader, as the library does when its own timeout expires.</summary>
     public static void ForgetLeader(RaftCluster<PeerMember> node) => Private<PeerMember>.SetLeader(node, null);
@@ -38,7 +38,7 @@ internal static class ElectionControl
     /// <param name="node">The node.</param>
     /// <param name="usual">The timeout to use afterwards.</param>
     /// <param name="token">Cancels the call before anything is done.</param>
-    public static async Task StandAsync(RaftCluster<PeerMember> node, TimeSpan usual, CancellationToken token)
+    public static async Task CampaignAsync(RaftCluster<PeerMember> node, TimeSpan usual, CancellationToken token)
     {
         if (!await node.EnableStandbyModeAsync(token).ConfigureAwait(false))
         {
@@ -64,9 +64,9 @@ internal static class ElectionControl
     public static TimeSpan TimeoutOf(RaftCluster<PeerMember> node) => TimeSpan.FromMilliseconds(Timeout(node));
 
     /// <summary>Whether the library would reject a candidate because of recent leader contact.</summary>
-    public static bool HasHeard(RaftCluster<PeerMember> node) => LastHeard(node).Elapsed < node.ElectionTimeout;
+    public static bool HasRecentLeaderContact(RaftCluster<PeerMember> node) => LastLeaderContact(node).Elapsed < node.ElectionTimeout;
 
-    private static ref Timestamp LastHeard(RaftCluster<PeerMember> node) => ref Private<PeerMember>.LastUpdated(node);
+    private static ref Timestamp LastLeaderContact(RaftCluster<PeerMember> node) => ref Private<PeerMember>.LastUpdated(node);
 
     private static ref int Timeout(RaftCluster<PeerMember> node) => ref Private<PeerMember>.ElectionTimeout(node);
 

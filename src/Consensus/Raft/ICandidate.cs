@@ -10,8 +10,8 @@ internal interface ICandidate
 
     /// <summary>Runs the election of a term once, however many callers request it.</summary>
     /// <returns>The voters who elected this node; none when it lost.</returns>
-    Task<string[]> CanvassAsync(long term);
+    Task<string[]> CollectVotesAsync(long term);
 
     /// <summary>Called when another node has responded with a later term than this node's.</summary>
-    void Outdated(long term);
+    void OnLaterTerm(long term);
 }

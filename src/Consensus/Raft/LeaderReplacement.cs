@@ -20,21 +20,21 @@ internal sealed class LeaderReplacement(Func<Member?> leader, TimeProvider time)
     private volatile Tenure? _tenure;
 
     /// <inheritdoc cref="IClusterStatus.WhenReplaced"/>
-    public CancellationToken WhenReplaced(Member asked)
+    public CancellationToken WhenReplaced(Member target)
     {
-        if (_tenure?.Leader != asked.Id)
+        if (_tenure?.Leader != target.Id)
         {
-            Look();
+            Refresh();
         }
 
-        return _tenure is { } known && known.Leader == asked.Id ? known.Ended.Token : new CancellationToken(true);
+        return _tenure is { } known && known.Leader == target.Id ? known.Ended.Token : new CancellationToken(true);
     }
 
     /// <summary>
     /// Checks whether the leader has changed. A period without a leader is no change, because the last leader may be
     /// re-elected.
     /// </summary>
-    public void Look()
+    public void Refresh()
     {
         Tenure? former;
         lock (_gate)

@@ -1,7 +1,7 @@
 namespace RaftCluster.Node.Consensus.Raft;
 
 /// <summary>
-/// Lets callers wait for a leader, or for a change of leader. Consensus calls <see cref="Look"/> whenever the leader
+/// Lets callers wait for a leader, or for a change of leader. Consensus calls <see cref="Refresh"/> whenever the leader
 /// may have changed.
 /// </summary>
 /// <param name="leader">Who leads now, as far as this node knows.</param>
@@ -15,9 +15,9 @@ internal sealed class LeaderWatch(Func<Member?> leader)
     public LeaderReplacement Replacement { get; } = new(leader, TimeProvider.System);
 
     /// <summary>Reads the leader again, and wakes the waiters if it has changed.</summary>
-    public void Look()
+    public void Refresh()
     {
-        Replacement.Look();
+        Replacement.Refresh();
         var now = _leader();
         if (Interlocked.Exchange(ref _seen, now) != now)
         {

@@ -33,17 +33,17 @@ internal sealed partial class PeerMember
         var request = new AppendRequest(term, committed, term, committed, state(), []);
         var reply = await AppendAsync(request, CancellationToken.None).ConfigureAwait(false);
         return reply.Term == term && reply.Recovery == RecoveryStage.Done
-            && (HeartbeatResult)reply.Answer is HeartbeatResult.Replicated or HeartbeatResult.ReplicatedWithLeaderTerm;
+            && (HeartbeatResult)reply.Response is HeartbeatResult.Replicated or HeartbeatResult.ReplicatedWithLeaderTerm;
     }
 
     private async Task<AppendReply> AppendAsync(AppendRequest request, CancellationToken token)
     {
         AppendReply reply;
-        var begun = time.GetTimestamp();
+        var started = time.GetTimestamp();
         Interlocked.Increment(ref _appending);
         try
         {
-            reply = await AskAsync(link!.AppendAsync, request, request.Entries.Count == 0, token).ConfigureAwait(false);
+            reply = await CallAsync(link!.AppendAsync, request, request.Entries.Count == 0, token).ConfigureAwait(false);
         }
         finally
         {
@@ -52,7 +52,7 @@ internal sealed partial class PeerMember
 
         if (request.Entries.Count == 0)
         {
-            Volatile.Write(ref _roundTrip, time.GetElapsedTime(begun).Ticks);
+            Volatile.Write(ref _roundTrip, time.GetElapsedTime(started).Ticks);
         }
 
         Recovery = reply.Recovery;
@@ -60,12 +60,12 @@ internal sealed partial class PeerMember
         if (reply.Term > request.Term)
         {
             // The library ignores a response that arrives after the majority's, so this member would never rejoin.
-            Candidate?.Outdated(reply.Term);
+            Candidate?.OnLaterTerm(reply.Term);
         }
 
-        if (reply.Free >= 0 && (_room is not { } known || known.Free != reply.Free || known.IsLow != reply.IsLow))
+        if (reply.Free >= 0 && (_diskSpace is not { } known || known.Free != reply.Free || known.IsLow != reply.IsLow))
         {
-            Volatile.Write(ref _room, new PeerRoom(reply.Free, reply.IsLow));
+            Volatile.Write(ref _diskSpace, new PeerRoom(reply.Free, reply.IsLow));
         }
 
         return reply;

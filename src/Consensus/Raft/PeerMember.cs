@@ -25,7 +25,7 @@ internal sealed partial class PeerMember(
     private RaftNode? _node;
     private (long Term, long Index) _feeding;
     private long _contactAt;
-    private PeerRoom? _room;
+    private PeerRoom? _diskSpace;
     private ClusterMemberStatus _status = link is not null ? ClusterMemberStatus.Unknown : ClusterMemberStatus.Available;
 
     /// <inheritdoc/>
@@ -75,7 +75,7 @@ internal sealed partial class PeerMember(
     public long MatchIndex(long term) => _match.In(term);
 
     /// <summary>The free disk space that it reported last; null if it has reported none.</summary>
-    public PeerRoom? Room => Volatile.Read(ref _room);
+    public PeerRoom? DiskSpace => Volatile.Read(ref _diskSpace);
 
     /// <summary>Its round-trip times; null for this node itself.</summary>
     public RoundTripWatch? RoundTrips { get; init; }
@@ -90,13 +90,13 @@ internal sealed partial class PeerMember(
     /// <summary>Requests its vote or pre-vote, after the previous request has ended.</summary>
     /// <returns>Its response; null when it gave none, or the request was no longer needed by then.</returns>
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
-    public async Task<VoteReply?> AskVoterAsync(VoteRequest request, Func<bool> isWanted, CancellationToken token)
+    public async Task<VoteReply?> RequestVoteAsync(VoteRequest request, Func<bool> isNeeded, CancellationToken token)
     {
-        using var turn = await _voting.TakeAsync(token).ConfigureAwait(false);
+        using var permit = await _voting.AcquireAsync(token).ConfigureAwait(false);
         try
         {
-            return isWanted()
-                ? await AskAsync(link!.VoteAsync, request, request.Kind == VoteKind.Before, token).ConfigureAwait(false)
+            return isNeeded()
+                ? await CallAsync(link!.VoteAsync, request, request.Kind == VoteKind.Before, token).ConfigureAwait(false)
                 : null;
         }
         catch (MemberUnavailableException)
@@ -107,7 +107,7 @@ internal sealed partial class PeerMember(
 
     async Task<Result<bool>> IRaftClusterMember.VoteAsync(long term, long lastLogIndex, long lastLogTerm, CancellationToken token)
     {
-        var isYes = (await Candidate!.CanvassAsync(term).WaitAsync(token).ConfigureAwait(false)).Contains(member.Id);
+        var isYes = (await Candidate!.CollectVotesAsync(term).WaitAsync(token).ConfigureAwait(false)).Contains(member.Id);
         if (isYes)
         {
             Granted?.Invoke(term, member.Id);
@@ -136,7 +136,7 @@ internal sealed partial class PeerMember(
 
     Task<Result<HeartbeatResult>> IRaftClusterMember.InstallSnapshotAsync(
         long term, IRaftLogEntry snapshot, long snapshotIndex, IDataTransferObject configuration, long configurationVersion, CancellationToken token) =>
-        GoBehindAsync(term, snapshotIndex, snapshot.Term, isRound: true, token);
+        ProbeOrSendSnapshotAsync(term, snapshotIndex, snapshot.Term, isRound: true, token);
 
     Task<long?> IRaftClusterMember.SynchronizeAsync(long commitIndex, CancellationToken token) => Task.FromResult<long?>(null);
 
@@ -184,7 +184,7 @@ internal sealed partial class PeerMember(
                 return LearnerProgress.Part; // The log was compacted further between the two reads.
             }
 
-            var behind = await GoBehindAsync(term, floor, floorTerm, isRound: false, token).ConfigureAwait(false);
+            var behind = await ProbeOrSendSnapshotAsync(term, floor, floorTerm, isRound: false, token).ConfigureAwait(false);
             var hasFloor = behind.Value == HeartbeatResult.Replicated;
             _feeding = (term, hasFloor ? floor : floor - 1);
             return hasFloor ? LearnerProgress.Part : LearnerProgress.Waits;
@@ -194,9 +194,9 @@ internal sealed partial class PeerMember(
         var range = new EntryRange(log, previous + 1, last);
         var sent = await SendAsync(term, range, previous, previousTerm, committed, isRound: false, token)
             .ConfigureAwait(false);
-        var taken = sent.Value.Result is HeartbeatResult.Replicated or HeartbeatResult.ReplicatedWithLeaderTerm;
-        _feeding = (term, taken ? last : Math.Max(0, Math.Min(previous - 1, sent.Value.LastIndex)));
-        return taken ? LearnerProgress.All : LearnerProgress.Part;
+        var isAccepted = sent.Value.Result is HeartbeatResult.Replicated or HeartbeatResult.ReplicatedWithLeaderTerm;
+        _feeding = (term, isAccepted ? last : Math.Max(0, Math.Min(previous - 1, sent.Value.LastIndex)));
+        return isAccepted ? LearnerProgress.All : LearnerProgress.Part;
     }
 
     /// <summary>
@@ -204,13 +204,13 @@ internal sealed partial class PeerMember(
     /// entry before the log's first. If not, a snapshot is sent outside the rounds. The result is never an
     /// acknowledgement: at best it is the library's "replicated, but nothing of this term", which commits nothing.
     /// </summary>
-    private async Task<Result<HeartbeatResult>> GoBehindAsync(
+    private async Task<Result<HeartbeatResult>> ProbeOrSendSnapshotAsync(
         long term, long index, long indexTerm, bool isRound, CancellationToken token)
     {
         ThrowIfDeposed(term);
         var request = new AppendRequest(term, index, indexTerm, index, state(), []);
         var reply = await AppendAsync(request, token).ConfigureAwait(false);
-        var result = (HeartbeatResult)reply.Answer;
+        var result = (HeartbeatResult)reply.Response;
         if (result is HeartbeatResult.Replicated or HeartbeatResult.ReplicatedWithLeaderTerm)
         {
             RaiseMatch(term, index, reply);
@@ -219,7 +219,7 @@ internal sealed partial class PeerMember(
         else if (reply.Term <= term)
         {
             _match.Forget(term);
-            Snapshots!.Need(term);
+            Snapshots!.StartIfIdle(term);
 #if CHAOS
             if (StateMachine.Mutant.Is(StateMachine.Mutant.CountSnapshot))
             {
@@ -248,8 +248,8 @@ internal sealed partial class PeerMember(
 previousTerm = knownTerm;
         }
 
-        var goneBack = false;
-var isAsked = false;
+        var hasBackedUp = false;
+var wasCalled = false;
         while (true)
         {
             var first = previousIndex + 1;
@@ -261,22 +261,22 @@ var isAsked = false;
                 // The entries were compacted since the round started, or before it resumed here; the next round detects
                 // that. The library takes any response as proof that the member still follows, so return one only if
                 // the member was called.
-                return isAsked && Recovery != RecoveryStage.TermUnknown
+                return wasCalled && Recovery != RecoveryStage.TermUnknown
                     ? Reply(term, HeartbeatResult.Rejected, previousIndex)
                     : throw new MemberUnavailableException(this, "what it lacks was cut from the log meanwhile");
             }
 
             var request = new AppendRequest(term, previousIndex, previousTerm, committed, state(), entries);
             var reply = await AppendAsync(request, token).ConfigureAwait(false);
-            isAsked = true;
-            if (reply.Answer is (byte)HeartbeatResult.Rejected or (byte)HeartbeatResult.UnsupportedVersion)
+            wasCalled = true;
+            if (reply.Response is (byte)HeartbeatResult.Rejected or (byte)HeartbeatResult.UnsupportedVersion)
             {
 #if CHAOS
                 if (StateMachine.Mutant.Is(StateMachine.Mutant.CountSnapshot) && reply.Term <= term && range.Log.TermAt(reply.LastIndex) is null)
                 {
                     // QuorumRules would correct the library's count from the match indexes, so the mutant falsifies
                     // those too.
-                    Snapshots!.Need(term);
+                    Snapshots!.StartIfIdle(term);
                     RaiseMatch(term, range.Last, reply);
                     return Reply(term, HeartbeatResult.ReplicatedWithLeaderTerm, range.Last);
                 }
@@ -284,19 +284,19 @@ var isAsked = false;
 #endif
                 // The member may have lost entries: its disk was lost or its log set aside.
                 _match.Forget(term);
-                if (!goneBack && reply.Term <= term && reply.LastIndex < previousIndex && range.Log.TermAt(reply.LastIndex) is { } lastTerm)
+                if (!hasBackedUp && reply.Term <= term && reply.LastIndex < previousIndex && range.Log.TermAt(reply.LastIndex) is { } lastTerm)
                 {
                     // The member only lacks entries, as every follower lacks a new leader's first one. Retry from its
                     // last entry here. Reporting it to the library would end the round, and the next one waits for a
                     // heartbeat interval, or for a member that hangs.
                     previousIndex = reply.LastIndex;
 previousTerm = lastTerm;
-goneBack = true;
+hasBackedUp = true;
                     continue;
                 }
 
                 ThrowIfUncounted(reply, isRound, next: Math.Max(1, Math.Min(previousIndex, reply.LastIndex + 1)));
-                return Reply(reply.Term, (HeartbeatResult)reply.Answer, reply.LastIndex);
+                return Reply(reply.Term, (HeartbeatResult)reply.Response, reply.LastIndex);
             }
 
             if (entries.Count > 0)
@@ -352,32 +352,32 @@ previousTerm = entries[^1].Term;
         }
     }
 
-    private async Task<TReply> AskAsync<TRequest, TReply>(
-        Func<TRequest, CancellationToken, ValueTask<TReply>> ask, TRequest request, bool isTimed,
+    private async Task<TReply> CallAsync<TRequest, TReply>(
+        Func<TRequest, CancellationToken, ValueTask<TReply>> call, TRequest request, bool isTimed,
         CancellationToken token)
     {
-        var (trips, begun) = isTimed ? (RoundTrips, time.GetTimestamp()) : default;
+        var (trips, started) = isTimed ? (RoundTrips, time.GetTimestamp()) : default;
         try
         {
-            var reply = await ask(request, token).ConfigureAwait(false);
-            trips?.Add(time.GetElapsedTime(begun), isUsual: request is AppendRequest);
+            var reply = await call(request, token).ConfigureAwait(false);
+            trips?.Add(time.GetElapsedTime(started), isUsual: request is AppendRequest);
             Contacted();
-            Become(ClusterMemberStatus.Available);
+            SetStatus(ClusterMemberStatus.Available);
             return reply;
         }
         catch (PeerUnavailableException lost)
         {
             if (lost is { IsSent: true, InnerException: OperationCanceledException })
             {
-                trips?.Add(time.GetElapsedTime(begun), isUsual: false);
+                trips?.Add(time.GetElapsedTime(started), isUsual: false);
             }
 
-            Become(ClusterMemberStatus.Unavailable);
+            SetStatus(ClusterMemberStatus.Unavailable);
             throw new MemberUnavailableException(this, lost.Message, lost);
         }
     }
 
-    private void Become(ClusterMemberStatus now)
+    private void SetStatus(ClusterMemberStatus now)
     {
         var before = _status;
         _status = now;

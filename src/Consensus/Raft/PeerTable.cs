@@ -14,7 +14,7 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
     private volatile Peers _peers = new([], [], null);
 
     /// <summary>Raised when the table is replaced, or a member's match index rises.</summary>
-    public event Action? Moved;
+    public event Action? Changed;
 
     /// <summary>
     /// Creates the object for a member. A node sets it last, because its members call back the components that use this
@@ -64,30 +64,30 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
     /// Of the majority of voters with the most free disk space, the one with the least; null when none of that majority
     /// has reported its space.
     /// </summary>
-    public (string Node, PeerRoom Room)? RoomOfMajority()
+    public (string Node, PeerRoom Room)? DiskSpaceOfMajority()
     {
         var voters = Voters;
         (string Node, PeerRoom Room)? found = null;
         foreach (var voter in voters)
         {
             // A minority may have less.
-            if (voter.Room is { } room
-                && CountWithAtMost(room) > (voters.Length - 1) / 2
-                && (found is null || HasLess(room, found.Value.Room)))
+            if (voter.DiskSpace is { } space
+                && CountWithAtMost(space) > (voters.Length - 1) / 2
+                && (found is null || HasLess(space, found.Value.Room)))
             {
-                found = (voter.Member.Id, room);
+                found = (voter.Member.Id, space);
             }
         }
 
         return found;
 
         // This runs for each write, so it must not allocate.
-        int CountWithAtMost(PeerRoom room)
+        int CountWithAtMost(PeerRoom space)
         {
             var count = 0;
             foreach (var other in voters)
             {
-                count += other.Room is { } theirs && !HasLess(room, theirs) ? 1 : 0;
+                count += other.DiskSpace is { } theirs && !HasLess(space, theirs) ? 1 : 0;
             }
 
             return count;
@@ -98,7 +98,7 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
     }
 
     /// <summary>Builds the table for another configuration. Unchanged members keep their objects.</summary>
-    public Peers Under(ClusterConfiguration configuration)
+    public Peers BuildFor(ClusterConfiguration configuration)
     {
         var all = configuration.Members
             .Select(member => (member.IsVoter, Peer: All.FirstOrDefault(peer => peer.Member == member.Member) ?? Make(member.Member)))
@@ -109,13 +109,13 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
             all.Select(one => one.Peer).FirstOrDefault(peer => !peer.IsRemote));
     }
 
-    /// <summary>Installs a table that <see cref="Under"/> built.</summary>
+    /// <summary>Installs a table that <see cref="BuildFor"/> built.</summary>
     /// <returns>The members that were removed or have changed their address.</returns>
-    public IReadOnlyList<PeerMember> Take(Peers next)
+    public IReadOnlyList<PeerMember> Replace(Peers next)
     {
         var gone = All.Except(next.All).ToArray();
         _peers = next;
-        Moved?.Invoke();
+        Changed?.Invoke();
         return gone;
     }
 
@@ -128,7 +128,7 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
     private PeerMember Make(Member member)
     {
         var peer = Factory?.Invoke(member) ?? throw new InvalidOperationException("the table has no factory yet");
-        peer.Matched += () => Moved?.Invoke();
+        peer.Matched += () => Changed?.Invoke();
         return peer;
     }
 

@@ -26,7 +26,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     private CommitProgress _progress = null!;
     private ConfigurationStore _configurations = null!;
     private QuorumRules _quorum = null!;
-    private AsyncLocal<Asking?> _asking = null!;
+    private AsyncLocal<Asking?> _candidateRequest = null!;
     private byte[] _self = [];
     private TaskCompletionSource _nextTerm = null!;
     private long _leaderTerm;
@@ -37,12 +37,12 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     }
 
     /// <summary>Wraps a log and a vote.</summary>
-    public static PersistentLog Over(
+    public static PersistentLog Create(
         string self, IRaftLog log, IVoteStore votes, CommitProgress progress, ConfigurationStore configurations, QuorumRules quorum)
     {
         var shell = (PersistentLog)RuntimeHelpers.GetUninitializedObject(typeof(PersistentLog));
         shell._self = Encoding.UTF8.GetBytes(self);
-        shell._asking = new AsyncLocal<Asking?>();
+        shell._candidateRequest = new AsyncLocal<Asking?>();
         shell._configurations = configurations;
         shell._quorum = quorum;
         shell._termLock = new Lock();
@@ -87,14 +87,14 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     /// <param name="candidate">Its name.</param>
     /// <param name="term">The term in which it campaigns.</param>
     /// <param name="last">The last entry of its log.</param>
-    public void AskedBy(string candidate, long term, LogPlace last) =>
-        _asking.Value = new Asking(Encoding.UTF8.GetBytes(candidate), term, last);
+    public void SetCandidate(string candidate, long term, LogPlace last) =>
+        _candidateRequest.Value = new Asking(Encoding.UTF8.GetBytes(candidate), term, last);
 
     /// <summary>
     /// Called when the library considers an election won, but the votes are not a majority of the newest configuration.
     /// The election is void.
     /// </summary>
-    public Action? Void { get; set; }
+    public Action? OnElectionVoid { get; set; }
 
     /// <summary>Whether this node was elected in the current term.</summary>
     private bool IsElected => LeaderTerm > 0 && LeaderTerm == _votes.Term;
@@ -106,10 +106,10 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     public Task NextTerm => Volatile.Read(ref _nextTerm).Task;
 
     /// <summary>Called before a vote is stored, including this node's vote for itself.</summary>
-    public Action? Voting { get; set; }
+    public Action? BeforeVote { get; set; }
 
     /// <summary>Called first when this node starts an election.</summary>
-    public Action? Standing { get; set; }
+    public Action? BeforeElection { get; set; }
 
     long IPersistentState.Term => _votes.Term;
 
@@ -140,7 +140,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
 
     ValueTask<long> IPersistentState.IncrementTermAsync(ClusterMemberId member, CancellationToken token)
     {
-        Standing?.Invoke();
+        BeforeElection?.Invoke();
         lock (_termLock)
         {
             SaveTerm(_votes.Term + 1, _self);
@@ -152,7 +152,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     {
         // The library stores the vote next, so save both in one disk write. If it then withholds the vote, the
         // candidate is not told of it.
-        RaiseTerm(term, _asking.Value is { } asking && asking.Term == term && HasNoMoreThan(asking.Last) ? asking.Candidate : []);
+        RaiseTerm(term, _candidateRequest.Value is { } request && request.Term == term && IsCandidateUpToDate(request.Last) ? request.Candidate : []);
         return ValueTask.CompletedTask;
     }
 
@@ -160,7 +160,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     /// Records a vote for the current leader, because this node can't know whether it has already voted in this term.
     /// </summary>
     /// <param name="leader">The leader's name.</param>
-    public void StandBy(string leader)
+    public void AssumeVotedFor(string leader)
     {
         lock (_termLock)
         {
@@ -194,7 +194,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
             Invariant.Holds(vote.IsEmpty || vote.SequenceEqual(CandidateName), "a node votes once in a term");
             if (vote.IsEmpty)
             {
-                Voting?.Invoke();
+                BeforeVote?.Invoke();
                 _votes.Save(_votes.Term, CandidateName);
             }
         }
@@ -216,7 +216,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
 
             if (entry is ProposedEntry proposed)
             {
-                Expect(_log.LastIndex + 1, entry.Term, proposed.Kind, proposed.Payload);
+                StoreIfConfiguration(_log.LastIndex + 1, entry.Term, proposed.Kind, proposed.Payload);
                 proposed.Appended(_log.Append(entry.Term, proposed.Kind, proposed.Payload));
                 return ValueTask.FromResult(proposed.Index);
             }
@@ -226,7 +226,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
             {
                 // The library counted the votes by an outdated list of members. The candidate must start again, which
                 // it does not do by itself.
-                Void?.Invoke();
+                OnElectionVoid?.Invoke();
                 return ValueTask.FromException<long>(new NotLeaderException());
             }
 
@@ -248,7 +248,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
             Invariant.Holds(entries.Current is RaftEntry, "entries arrive through this project's transport alone");
             received[count] = ((RaftEntry)(object)entries.Current).Entry;
             Invariant.Holds(received[count].Index == startIndex + count, "entries arrive with their own indexes");
-            Expect(received[count].Index, received[count].Term, received[count].Kind, received[count].Payload);
+            StoreIfConfiguration(received[count].Index, received[count].Term, received[count].Kind, received[count].Payload);
         }
 
         // Sync even for an empty request. An earlier request may have been interrupted between append and sync, and
@@ -319,7 +319,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     {
         if (!vote.IsEmpty)
         {
-            Voting?.Invoke();
+            BeforeVote?.Invoke();
         }
 
         _votes.Save(term, vote);
@@ -330,8 +330,8 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     {
         get
         {
-            Invariant.Holds(_asking.Value is not null, "a vote is asked for by a candidate with a name");
-            return _asking.Value.Candidate;
+            Invariant.Holds(_candidateRequest.Value is not null, "a vote is asked for by a candidate with a name");
+            return _candidateRequest.Value.Candidate;
         }
     }
 
@@ -339,14 +339,14 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     /// Whether a candidate's log is at least as up to date as this node's, by Raft's rule: the later last term wins,
     /// then the length.
     /// </summary>
-    private bool HasNoMoreThan(LogPlace last) =>
-        _log.LastIndex is var own && _log.TermAt(own) is { } term && (last.Term > term || (last.Term == term && last.Index >= own));
+    private bool IsCandidateUpToDate(LogPlace last) =>
+        _log.LastIndex is var lastIndex && _log.TermAt(lastIndex) is { } term && (last.Term > term || (last.Term == term && last.Index >= lastIndex));
 
-    private void Expect(long index, long term, LogEntryKind kind, ReadOnlyMemory<byte> payload)
+    private void StoreIfConfiguration(long index, long term, LogEntryKind kind, ReadOnlyMemory<byte> payload)
     {
         if (kind == LogEntryKind.Configuration)
         {
-            _configurations.Expect(new ConfigurationAt(index, term, ConfigurationCodec.Decode(payload.Span)));
+            _configurations.StorePending(new ConfigurationAt(index, term, ConfigurationCodec.Decode(payload.Span)));
         }
     }
 

@@ -63,9 +63,9 @@ internal sealed class QuorumRules(string self, IRaftLog log, ConfigurationStore 
 
         matches = matches[..count];
         matches.Sort();
-        var most = Math.Min(index, count == 0 ? 0 : matches[count - configuration.Majority]);
+        var majorityIndex = Math.Min(index, count == 0 ? 0 : matches[count - configuration.Majority]);
 
         // An earlier term's entry is never committed by counting replicas, because a later leader could still lack it.
-        return most == index || log.TermAt(most) == term ? most : 0;
+        return majorityIndex == index || log.TermAt(majorityIndex) == term ? majorityIndex : 0;
     }
 }

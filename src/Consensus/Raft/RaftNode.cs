@@ -18,19 +18,19 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
 
     // Held while a leader's request is processed, and by code that must not overlap with one.
     private readonly AsyncLock _appends = new();
-    private readonly AsyncLock _standing = new();
+    private readonly AsyncLock _campaigning = new();
     private readonly TimeSpan _timeout;
-    private readonly TimeSpan _longestStand;
+    private readonly TimeSpan _campaignStartTimeout;
 
     // Held while the library's list of members is replaced.
     private readonly AsyncLock _adopting = new();
 
-    public RaftNode(ConsensusOptions options, PeerTable peers, bool mayStand, Action<int, string> stop, ILogger logger)
-        : base(new Configuration(options, mayStand))
+    public RaftNode(ConsensusOptions options, PeerTable peers, bool mayCampaign, Action<int, string> stop, ILogger logger)
+        : base(new Configuration(options, mayCampaign))
     {
         _peers = peers;
-        _timeout = Configuration.Shortest(options);
-        _longestStand = ElectionRules.TurnOf(options.ElectionTimeout);
+        _timeout = Configuration.MinTimeout(options);
+        _campaignStartTimeout = ElectionRules.SlotOf(options.ElectionTimeout);
         _stop = stop;
         Logger = new RoundLogger(logger);
     }
@@ -82,9 +82,9 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     {
         if (AuditTrail is PersistentLog log)
         {
-            log.Standing = () => ElectionControl.Restore(this, _timeout);
-            log.Void ??= () => BackgroundTasks.Forget(
-                "return to following", OnFailure.EndNode, Task.Run(FollowAnewAsync, CancellationToken.None));
+            log.BeforeElection = () => ElectionControl.Restore(this, _timeout);
+            log.OnElectionVoid ??= () => BackgroundTasks.Forget(
+                "return to following", OnFailure.EndNode, Task.Run(RestartAsFollowerAsync, CancellationToken.None));
         }
 
         await Adopt().ConfigureAwait(false);
@@ -97,50 +97,50 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// follows, and does not campaign.
     /// </summary>
     /// <param name="configuration">Who the members are from now on.</param>
-    /// <param name="mayStand">Whether this node may stand for election, if it has a vote.</param>
-    public async Task AdoptAsync(ClusterConfiguration configuration, Func<bool> mayStand)
+    /// <param name="mayCampaign">Whether this node may stand for election, if it has a vote.</param>
+    public async Task AdoptAsync(ClusterConfiguration configuration, Func<bool> mayCampaign)
     {
-        using var turn = await _adopting.TakeAsync().ConfigureAwait(false);
-        var next = _peers.Under(configuration);
+        using var permit = await _adopting.AcquireAsync().ConfigureAwait(false);
+        var next = _peers.BuildFor(configuration);
         IReadOnlyList<PeerMember> gone;
         bool gainsVote;
         var members = await ChangeConfigurationAsync(CancellationToken.None).ConfigureAwait(false);
         await using (members.ConfigureAwait(false))
         {
-            var held = members.Members.Values.ToHashSet();
-            foreach (var peer in held.Except(next.Voters))
+            var current = members.Members.Values.ToHashSet();
+            foreach (var peer in current.Except(next.Voters))
             {
                 members.MarkAsRemoved(peer);
             }
 
-            foreach (var peer in next.Voters.Except(held))
+            foreach (var peer in next.Voters.Except(current))
             {
                 peer.Attach(this);
                 members.MarkAsAdded(peer);
             }
 
-            gainsVote = !held.Any(peer => !peer.IsRemote) && next.Voters.Any(peer => !peer.IsRemote);
-            gone = _peers.Take(next);
+            gainsVote = !current.Any(peer => !peer.IsRemote) && next.Voters.Any(peer => !peer.IsRemote);
+            gone = _peers.Replace(next);
         }
 
-        if (gainsVote && mayStand())
+        if (gainsVote && mayCampaign())
         {
             // Leave the standby mode of a node without a vote. This does nothing if the library has already left it.
             await RevertToNormalModeAsync(CancellationToken.None).ConfigureAwait(false);
         }
 
-        Left?.Invoke(gone);
+        OnMembersLeft?.Invoke(gone);
     }
 
     /// <summary>
     /// Called with the members that were removed or have changed their address. The handler closes them.
     /// </summary>
-    public Action<IReadOnlyList<PeerMember>>? Left { get; set; }
+    public Action<IReadOnlyList<PeerMember>>? OnMembersLeft { get; set; }
 
     /// <summary>Restarts this node's follower state.</summary>
-    public async Task FollowAnewAsync()
+    public async Task RestartAsFollowerAsync()
     {
-        using var turn = await _standing.TakeAsync().ConfigureAwait(false);
+        using var permit = await _campaigning.AcquireAsync().ConfigureAwait(false);
         await EnableStandbyModeAsync(CancellationToken.None).ConfigureAwait(false);
         await RevertToNormalModeAsync(CancellationToken.None).ConfigureAwait(false);
     }
@@ -149,7 +149,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     public async ValueTask<Result<ReplicationStatus>> OnAppendAsync(
         string leader, long term, LogEntry[] entries, long previousIndex, long previousTerm, long committed, CancellationToken token)
     {
-        using (await _appends.TakeAsync(token).ConfigureAwait(false))
+        using (await _appends.AcquireAsync(token).ConfigureAwait(false))
         {
             // Entries that a snapshot covers are committed, so every leader has the same ones. Skip that part of the
             // request.
@@ -181,14 +181,14 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     }
 
     /// <summary>Blocks leaders' requests until the result is disposed.</summary>
-    public ValueTask<AsyncLock.Holder> HoldAppendsAsync() => _appends.TakeAsync();
+    public ValueTask<AsyncLock.Holder> HoldAppendsAsync() => _appends.AcquireAsync();
 
     /// <summary>Handles a candidate's request for this node's vote.</summary>
     public async ValueTask<Result<bool>> OnVoteAsync(string candidate, long term, long lastIndex, long lastTerm, CancellationToken token)
     {
         if (AuditTrail is PersistentLog log)
         {
-            log.AskedBy(candidate, term, new LogPlace(lastIndex, lastTerm));
+            log.SetCandidate(candidate, term, new LogPlace(lastIndex, lastTerm));
         }
 
         return await VoteAsync(VoterId(candidate), term, lastIndex, lastTerm, 0, token).ConfigureAwait(false);
@@ -197,7 +197,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// <summary>
     /// Forgets the last leader contact, so that the next candidate is judged by its log and term alone.
     /// </summary>
-    public void ForgetHearing() => ElectionControl.ForgetHearing(this);
+    public void ForgetLeaderContact() => ElectionControl.ForgetLeaderContact(this);
 
     /// <summary>Clears the known leader, until one makes contact.</summary>
     public void ForgetLeader() => ElectionControl.ForgetLeader(this);
@@ -205,13 +205,13 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// <summary>
     /// Starts an election now, unless this node leads or has left the term. It does not wait for the result.
     /// </summary>
-    public async Task StandAsync(long term, CancellationToken token)
+    public async Task CampaignAsync(long term, CancellationToken token)
     {
-        using (await _standing.TakeAsync(token).ConfigureAwait(false))
+        using (await _campaigning.AcquireAsync(token).ConfigureAwait(false))
         {
             if (!IsLeading && Term == term)
             {
-                await ElectionControl.StandAsync(this, _timeout, token).ConfigureAwait(false);
+                await ElectionControl.CampaignAsync(this, _timeout, token).ConfigureAwait(false);
             }
         }
     }
@@ -222,11 +222,11 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// </summary>
     public async Task TakeOverAsync(long term, CancellationToken token)
     {
-        using (await _appends.TakeAsync(token).ConfigureAwait(false))
+        using (await _appends.AcquireAsync(token).ConfigureAwait(false))
         {
-            var begun = ((PersistentLog)AuditTrail).NextTerm;
-            await StandAsync(term, token).ConfigureAwait(false);
-            await begun.WaitAsync(_longestStand, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            var termChanged = ((PersistentLog)AuditTrail).NextTerm;
+            await CampaignAsync(term, token).ConfigureAwait(false);
+            await termChanged.WaitAsync(_campaignStartTimeout, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
@@ -283,21 +283,21 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     private ClusterMemberId VoterId(string candidate) =>
         IdOf(candidate) ?? (_peers.Voters.FirstOrDefault() is IClusterMember any ? any.Id : default);
 
-    private sealed class Configuration(ConsensusOptions options, bool mayStand) : IClusterMemberConfiguration
+    private sealed class Configuration(ConsensusOptions options, bool mayCampaign) : IClusterMemberConfiguration
     {
-        public double HeartbeatThreshold => options.HeartbeatInterval / Shortest(options);
+        public double HeartbeatThreshold => options.HeartbeatInterval / MinTimeout(options);
 
         // The library's timer never starts an election, because ICandidate.IsCleared rejects it. It limits an
         // election's duration, and makes a learner forget a silent leader.
         public ElectionTimeout ElectionTimeout => new()
         {
-            LowerValue = (int)Shortest(options).TotalMilliseconds,
-            UpperValue = (int)Shortest(options).TotalMilliseconds * 3 / 2,
+            LowerValue = (int)MinTimeout(options).TotalMilliseconds,
+            UpperValue = (int)MinTimeout(options).TotalMilliseconds * 3 / 2,
         };
 
-        public static TimeSpan Shortest(ConsensusOptions options) => options.ElectionTimeout * 2;
+        public static TimeSpan MinTimeout(ConsensusOptions options) => options.ElectionTimeout * 2;
 
-        public bool Standby => !mayStand;
+        public bool Standby => !mayCampaign;
 
         // A lease trusts clocks; a read proves leadership by a round instead.
         public bool IsLeaderLeaseEnabled => false;

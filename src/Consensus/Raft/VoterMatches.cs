@@ -18,8 +18,8 @@ internal sealed class VoterMatches
     {
         _others = () => peers.Others;
         _currentTerm = currentTerm;
-        peers.Moved += () => Look();
-        Look();
+        peers.Changed += () => Refresh();
+        Refresh();
     }
 
     /// <summary>Follows the match indexes of these members.</summary>
@@ -30,10 +30,10 @@ internal sealed class VoterMatches
         _currentTerm = currentTerm;
         foreach (var voter in fixedOthers)
         {
-            voter.Matched += () => Look();
+            voter.Matched += () => Refresh();
         }
 
-        Look();
+        Refresh();
     }
 
     /// <summary>Waits until every voter has a committed entry on its disk.</summary>
@@ -44,14 +44,14 @@ internal sealed class VoterMatches
         {
             while (true)
             {
-                var known = Look();
+                var known = Refresh();
                 if (known.Term != term)
                 {
                     return false;
                 }
 
-                await known.Everywhere.WaitAsync(index, cancellation).ConfigureAwait(false);
-                if (!known.IsOver)
+                await known.MinMatch.WaitAsync(index, cancellation).ConfigureAwait(false);
+                if (!known.IsReplaced)
                 {
                     return _currentTerm() == term;
                 }
@@ -64,18 +64,18 @@ internal sealed class VoterMatches
     }
 
     /// <summary>Wakes the waiters of a term that has ended.</summary>
-    public void LookAtTerm() => Look();
+    public void CheckTerm() => Refresh();
 
-    private Known Look()
+    private Known Refresh()
     {
         var known = Newest();
-        var everywhere = long.MaxValue;
+        var minMatch = long.MaxValue;
         foreach (var voter in known.Others)
         {
-            everywhere = Math.Min(everywhere, voter.MatchIndex(known.Term));
+            minMatch = Math.Min(minMatch, voter.MatchIndex(known.Term));
         }
 
-        known.Everywhere.Advance(everywhere);
+        known.MinMatch.Advance(minMatch);
         return known;
     }
 
@@ -101,22 +101,22 @@ var others = _others();
 
     private sealed class Known(long term, ImmutableArray<PeerMember> others)
     {
-        private volatile bool _isOver;
+        private volatile bool _isReplaced;
 
         public long Term => term;
 
         public ImmutableArray<PeerMember> Others => others;
 
         /// <summary>The lowest match index of these voters.</summary>
-        public ProgressGate Everywhere { get; } = new(0);
+        public ProgressGate MinMatch { get; } = new(0);
 
         /// <summary>Whether a newer state has replaced this one.</summary>
-        public bool IsOver => _isOver;
+        public bool IsReplaced => _isReplaced;
 
         public void End()
         {
-            _isOver = true;
-            Everywhere.Advance(long.MaxValue);
+            _isReplaced = true;
+            MinMatch.Advance(long.MaxValue);
         }
     }
 }

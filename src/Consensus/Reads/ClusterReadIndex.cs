@@ -18,13 +18,13 @@ internal sealed class ClusterReadIndex(
             try
             {
                 var leader = await known.Watch.WaitAsync(cancellation).ConfigureAwait(false);
-                var begunAt = time.GetTimestamp();
+                var startedAt = time.GetTimestamp();
                 var index = leader.Id == options.Self.Id
-                    ? await leaderIndex.AskAsync(cancellation).ConfigureAwait(false)
-                    : await followerIndex.AskAsync(leader, cancellation).ConfigureAwait(false);
+                    ? await leaderIndex.GetAsync(cancellation).ConfigureAwait(false)
+                    : await followerIndex.GetAsync(leader, cancellation).ConfigureAwait(false);
                 if (index is { } proven)
                 {
-                    return new ReadIndex(proven, begunAt);
+                    return new ReadIndex(proven, startedAt);
                 }
 
                 await known.Watch.WaitForChangeAsync(leader, options.HeartbeatInterval, cancellation).ConfigureAwait(false);

@@ -15,7 +15,7 @@ internal sealed class FollowerReadIndex(PeerTable peers, LeaderReplacement repla
     /// <summary>Requests a read index from the leader.</summary>
     /// <returns>The index to wait for; null when it does not lead, or did not respond.</returns>
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
-    public Task<long?> AskAsync(Member leader, CancellationToken cancellation)
+    public Task<long?> GetAsync(Member leader, CancellationToken cancellation)
     {
         if (peers.Find(leader.Id)?.Link is not { } link)
         {
@@ -28,7 +28,7 @@ internal sealed class FollowerReadIndex(PeerTable peers, LeaderReplacement repla
     /// <summary>Requests a read index over a link, without sharing the request.</summary>
     /// <returns>The other node's read index; null when it does not lead, or did not respond.</returns>
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
-    public static async Task<ReadIndexReply?> AskAsync(IPeerLink link, CancellationToken cancellation)
+    public static async Task<ReadIndexReply?> GetAsync(IPeerLink link, CancellationToken cancellation)
     {
         try
         {
@@ -41,13 +41,13 @@ internal sealed class FollowerReadIndex(PeerTable peers, LeaderReplacement repla
     }
 
     private SharedRound AddRound(IPeerLink link, Member leader) =>
-        _rounds.GetValue(link, _ => new SharedRound(() => AskForIndexAsync(link, replacement.WhenReplaced(leader))));
+        _rounds.GetValue(link, _ => new SharedRound(() => GetIndexAsync(link, replacement.WhenReplaced(leader))));
 
-    private static async Task<long?> AskForIndexAsync(IPeerLink link, CancellationToken replaced)
+    private static async Task<long?> GetIndexAsync(IPeerLink link, CancellationToken replaced)
     {
         try
         {
-            return (await AskAsync(link, replaced).ConfigureAwait(false))?.Index;
+            return (await GetAsync(link, replaced).ConfigureAwait(false))?.Index;
         }
         catch (OperationCanceledException) when (replaced.IsCancellationRequested)
         {

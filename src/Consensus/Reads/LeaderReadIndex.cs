@@ -17,7 +17,7 @@ internal sealed class LeaderReadIndex(RaftNode raft, CommitProgress progress, IR
 
     /// <summary>The commit index at a moment after this call at which this node led; null when it does not.</summary>
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
-    public Task<long?> AskAsync(CancellationToken cancellation) => Rounds.JoinAsync(cancellation);
+    public Task<long?> GetAsync(CancellationToken cancellation) => Rounds.JoinAsync(cancellation);
 
     private SharedRound Rounds => _rounds ?? LazyInitializer.EnsureInitialized(ref _rounds, () => new(RoundAsync));
 

@@ -17,7 +17,7 @@ internal sealed class QuorumProbe(
     private static readonly TimeSpan _limit = TimeSpan.FromMilliseconds(20);
 
     /// <summary>A slower voter would often miss the limit, and its distance hides what the probe saves.</summary>
-    private static readonly TimeSpan _farthest = TimeSpan.FromMilliseconds(5);
+    private static readonly TimeSpan _maxRoundTrip = TimeSpan.FromMilliseconds(5);
 
     /// <summary>Whether a majority has followed this node at some moment after the call.</summary>
     /// <param name="committed">The commit index, taken before the call.</param>
@@ -33,9 +33,9 @@ var members = configurations.Newest(log);
 
         if (chosen.Length > 0)
         {
-            var asked = chosen is [var one] ? AskAsync(one, term, committed) : AskAllAsync(chosen, term, committed);
-            await ((Task)asked.WaitAsync(_limit, time)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (asked is not { IsCompletedSuccessfully: true, Result: true })
+            var probing = chosen is [var one] ? ProbeAsync(one, term, committed) : ProbeAllAsync(chosen, term, committed);
+            await ((Task)probing.WaitAsync(_limit, time)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (probing is not { IsCompletedSuccessfully: true, Result: true })
             {
                 return false;
             }
@@ -46,13 +46,13 @@ var members = configurations.Newest(log);
         return raft.Term == term && configurations.Newest(log).Index == members.Index;
     }
 
-    private static async Task<bool> AskAllAsync(PeerMember[] voters, long term, long committed)
+    private static async Task<bool> ProbeAllAsync(PeerMember[] voters, long term, long committed)
     {
-        var asked = Array.ConvertAll(voters, voter => AskAsync(voter, term, committed));
-        return Array.TrueForAll(await Task.WhenAll(asked).ConfigureAwait(false), static follows => follows);
+        var probing = Array.ConvertAll(voters, voter => ProbeAsync(voter, term, committed));
+        return Array.TrueForAll(await Task.WhenAll(probing).ConfigureAwait(false), static follows => follows);
     }
 
-    private static async Task<bool> AskAsync(PeerMember voter, long term, long committed)
+    private static async Task<bool> ProbeAsync(PeerMember voter, long term, long committed)
     {
         try
         {
@@ -76,7 +76,7 @@ var members = configurations.Newest(log);
         var chosen = new PeerMember[configuration.Majority - 1];
         for (var at = 0; at < chosen.Length; at++)
         {
-            var nearest = _farthest;
+            var nearest = _maxRoundTrip;
             foreach (var member in configuration.Members)
             {
                 if (member.IsVoter && peers.Find(member.Id) is { IdleRoundTrip: { } trip } peer && trip <= nearest

@@ -19,7 +19,7 @@ internal sealed class FirstWrite
     private readonly IDisk _disk;
     private readonly string _path;
     private readonly IRaftLog _log;
-    private volatile Noted _noted = new(0, 0, 0);
+    private volatile Noted _recorded = new(0, 0, 0);
 
     /// <summary>Reads the file, and removes it if it does not belong to this log.</summary>
     /// <exception cref="DiskException">The disk failed.</exception>
@@ -33,9 +33,9 @@ _log = log;
             return;
         }
 
-        if (Decode(bytes) is { } noted && (noted.Index < log.FirstIndex || log.TermAt(noted.Index) == noted.Term))
+        if (Decode(bytes) is { } recorded && (recorded.Index < log.FirstIndex || log.TermAt(recorded.Index) == recorded.Term))
         {
-            _noted = noted;
+            _recorded = recorded;
             return;
         }
 
@@ -44,10 +44,10 @@ _log = log;
     }
 
     /// <summary>The index of the first write; 0 if this node did not apply it.</summary>
-    public long Index => _noted is { Term: > 0 } noted ? noted.Index : 0;
+    public long Index => _recorded is { Term: > 0 } recorded ? recorded.Index : 0;
 
     /// <summary>Its time; 0 if it is not known.</summary>
-    public long Time => _noted.Time;
+    public long Time => _recorded.Time;
 
     /// <summary>Reads the time that a folder records, without changing anything; 0 for none.</summary>
     /// <exception cref="DiskException">The disk failed.</exception>
@@ -55,11 +55,11 @@ _log = log;
         SmallFile.Read(disk, Path.Combine(data, FileName)) is { } bytes ? Decode(bytes)?.Time ?? 0 : 0;
 
     /// <summary>What a node whose rows are at this position knows of its history.</summary>
-    public Lineage LineageAt(AppliedPosition applied) => _noted switch
+    public Lineage LineageAt(AppliedPosition applied) => _recorded switch
     {
-        { Term: > 0 } noted => new Lineage(noted.Time, applied.Time, noted.Index - 1),
+        { Term: > 0 } recorded => new Lineage(recorded.Time, applied.Time, recorded.Index - 1),
         { Time: 0 } when applied.Time == 0 => new Lineage(0, 0, applied.Index),
-        var noted => new Lineage(noted.Time, applied.Time),
+        var recorded => new Lineage(recorded.Time, applied.Time),
     };
 
     /// <summary>
@@ -87,13 +87,13 @@ _log = log;
     }
 
     /// <summary>Records the first write, which left the rows at this position.</summary>
-    public void Note(AppliedPosition position)
+    public void Record(AppliedPosition position)
     {
         lock (_gate)
         {
-            if (new Noted(position.Index, position.Term, position.Time) is var noted && noted != _noted)
+            if (new Noted(position.Index, position.Term, position.Time) is var recorded && recorded != _recorded)
             {
-                Write(noted);
+                Write(recorded);
             }
         }
     }
@@ -105,7 +105,7 @@ _log = log;
     {
         lock (_gate)
         {
-            if (time > 0 && _noted.Time == 0)
+            if (time > 0 && _recorded.Time == 0)
             {
                 // No entry has term 0, so after a restart this record is kept only if the log starts after a snapshot.
                 Write(new Noted(Index: 1, Term: 0, time));
@@ -113,13 +113,13 @@ _log = log;
         }
     }
 
-    private void Write(Noted noted)
+    private void Write(Noted recorded)
     {
-        _noted = noted;
+        _recorded = recorded;
         Span<byte> bytes = stackalloc byte[Bytes];
-        BinaryPrimitives.WriteInt64LittleEndian(bytes, noted.Index);
-        BinaryPrimitives.WriteInt64LittleEndian(bytes[8..], noted.Term);
-        BinaryPrimitives.WriteInt64LittleEndian(bytes[16..], noted.Time);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes, recorded.Index);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes[8..], recorded.Term);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes[16..], recorded.Time);
         SmallFile.WriteChecksum(bytes);
         try
         {

@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 internal sealed class IncomingSnapshot : IDisposable
 {
     /// <summary>The suffix of a file that is not complete yet.</summary>
-    public const string Unfinished = ".part";
+    public const string PartialSuffix = ".part";
 
     // Sync a little at a time, because one large sync would delay the log's syncs.
     private const int SyncBytes = 4 << 20;
@@ -66,7 +66,7 @@ File = file;
     /// <summary>Writes the next bytes.</summary>
     /// <exception cref="InvalidDataException">They are more than the file has.</exception>
     /// <exception cref="DiskException">The disk failed, or is full.</exception>
-    public void Take(ReadOnlySpan<byte> bytes)
+    public void Append(ReadOnlySpan<byte> bytes)
     {
         var (name, length) = IsComplete ? default : Manifest.Files[File];
         if (IsComplete || Offset + bytes.Length > length)
@@ -74,7 +74,7 @@ File = file;
             throw new InvalidDataException($"more bytes than {name} of the snapshot has");
         }
 
-        _open ??= _disk.Open(Path.Combine(Folder, name + Unfinished), DiskOpen.Create);
+        _open ??= _disk.Open(Path.Combine(Folder, name + PartialSuffix), DiskOpen.Create);
         _open.Write(Offset, bytes);
         var before = Offset;
         Offset += bytes.Length;

@@ -11,16 +11,16 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// that frees a segment. Between snapshots it records how far the log is committed.
 /// </summary>
 internal sealed partial class LogCompactor(
-    IStateMachine machine, IRaftLog log, CommitNote commitNote, ConfigurationStore configurations, SnapshotShelf shelf,
+    IStateMachine machine, IRaftLog log, CommitMarker commitMarker, ConfigurationStore configurations, SnapshotCache snapshots,
     ConsensusOptions options, Action<int, string> stop, TimeProvider time, ILogger logger)
     : IAsyncDisposable
 {
-    private static readonly TimeSpan _look = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromSeconds(1);
 
     private readonly CancellationTokenSource _stopping = new();
     private Task _running = Task.CompletedTask;
-    private long _index = machine.Persisted.Index;
-    private long _at = time.GetTimestamp();
+    private long _snapshotIndex = machine.Persisted.Index;
+    private long _snapshotAt = time.GetTimestamp();
 
     /// <summary>Starts the background task.</summary>
     public void Start() =>
@@ -36,13 +36,13 @@ internal sealed partial class LogCompactor(
 
     private async Task RunAsync()
     {
-        using var timer = new PeriodicTimer(_look, time);
+        using var timer = new PeriodicTimer(_pollInterval, time);
         try
         {
             while (await timer.WaitForNextTickAsync(_stopping.Token).ConfigureAwait(false))
             {
                 var applied = machine.Applied;
-                commitNote.Write(applied.Index, applied.Term);
+                commitMarker.Write(applied.Index, applied.Term);
                 if (IsDue())
                 {
                     // RocksDB flushes its memory, which may take a while. Writes continue meanwhile.
@@ -62,34 +62,34 @@ internal sealed partial class LogCompactor(
 
     private bool IsDue()
     {
-        var news = machine.Applied.Index > _index;
-        return news && (GivesRoom() || log.BytesFrom(_index + 1) >= options.SnapshotBytes || time.GetElapsedTime(_at) >= options.SnapshotInterval);
+        var hasNewEntries = machine.Applied.Index > _snapshotIndex;
+        return hasNewEntries && (WouldFreeSpace() || log.BytesFrom(_snapshotIndex + 1) >= options.SnapshotBytes || time.GetElapsedTime(_snapshotAt) >= options.SnapshotInterval);
     }
 
     /// <summary>
     /// Whether the disk is low and compaction would free space: a segment can be dropped, and the disk can take the
     /// rows that must be flushed first.
     /// </summary>
-    private bool GivesRoom() =>
-        options.Room?.Invoke() is { IsLow: true } room
-        && log.FirstKeeping(0) > log.FirstIndex
-        && room.Free > log.BytesFrom(_index + 1);
+    private bool WouldFreeSpace() =>
+        options.DiskSpace?.Invoke() is { IsLow: true } space
+        && log.FirstIndexRetaining(0) > log.FirstIndex
+        && space.Free > log.BytesFrom(_snapshotIndex + 1);
 
     private void TakeSnapshot()
     {
         machine.Flush();
         var persisted = machine.Persisted;
-        var keeping = log.FirstKeeping(options.IsLow ? 0 : options.KeptLogBytes);
-        var cut = Math.Min(persisted.Index + 1, Math.Min(keeping, (shelf.Lowest ?? long.MaxValue - 1) + 1));
+        var keeping = log.FirstIndexRetaining(options.IsLow ? 0 : options.RetainedLogBytes);
+        var cut = Math.Min(persisted.Index + 1, Math.Min(keeping, (snapshots.Lowest ?? long.MaxValue - 1) + 1));
         var before = log.FirstIndex;
         if (cut > before)
         {
-            configurations.BeforeCut(log, cut - 1);
+            configurations.BeforeCompaction(log, cut - 1);
             log.DropBefore(cut);
         }
 
-        _index = persisted.Index;
-_at = time.GetTimestamp();
+        _snapshotIndex = persisted.Index;
+_snapshotAt = time.GetTimestamp();
         options.Measures.SnapshotsTaken.Add();
         Log.Taken(logger, persisted.Index, persisted.Revision, Math.Max(cut, before), log.LastIndex);
     }

@@ -30,7 +30,7 @@ _log = log;
     public RowStore Rows { get; }
 
     /// <summary>Why the node is being rebuilt from the others; null when it is not.</summary>
-    public string? RebuildReason => Folders.Pointer.IsMending ? Folders.Pointer.Reason : null;
+    public string? RebuildReason => Folders.Pointer.IsRebuilding ? Folders.Pointer.Reason : null;
 
     /// <summary>Whether its folder was empty and it has not caught up since: it may be an old node that lost its disk.</summary>
     public bool IsNew => Folders.Pointer.Phase == RebuildPhase.New;
@@ -44,9 +44,9 @@ _log = log;
 
     internal FirstWrite FirstWrite { get; private init; } = null!;
 
-    internal CommitNote CommitNote { get; private init; } = null!;
+    internal CommitMarker CommitMarker { get; private init; } = null!;
 
-    /// <summary>The index that <see cref="CommitNote"/> had at the start.</summary>
+    /// <summary>The index that <see cref="CommitMarker"/> had at the start.</summary>
     internal long CommittedBeforeStart { get; private init; }
 
     internal IRaftLog Log => _log;
@@ -100,10 +100,10 @@ _log = log;
             {
                 SegmentBytes = segmentBytes,
                 Synced = synced,
-                Note = new SyncNote(LocalDisk.Instance, data, () => !folders.Pointer.IsMending),
+                SyncMarker = new SyncMarker(LocalDisk.Instance, data, () => !folders.Pointer.IsRebuilding),
             };
             var configurations = ConfigurationStore.Open(LocalDisk.Instance, data, stop);
-            configurations.Begin(ConfigurationAt.Initial(initial));
+            configurations.Initialize(ConfigurationAt.Initial(initial));
             var hasOthers = configurations.Last!.Configuration.Members.Length > 1;
             if (folders.WasEmpty && hasOthers)
             {
@@ -159,7 +159,7 @@ _log = log;
         try
         {
             LocalDisk.Instance.CreateFolder(data);
-            ConfigurationStore.Open(LocalDisk.Instance, data, stop).Trust(committed);
+            ConfigurationStore.Open(LocalDisk.Instance, data, stop).StoreCommitted(committed);
         }
         catch (Exception failed) when (failed is DiskException or LogDamageException)
         {
@@ -184,7 +184,7 @@ _log = log;
         }
         catch (StorageException damaged) when (damaged.Fault == StorageFault.Corrupt)
         {
-            NoteDamage(damaged.Message);
+            RecordDamage(damaged.Message);
             throw;
         }
     }
@@ -195,7 +195,7 @@ _log = log;
     /// </summary>
     /// <param name="reason">What is damaged, and where.</param>
     /// <returns>The message with which to exit.</returns>
-    public string NoteDamage(string reason)
+    public string RecordDamage(string reason)
     {
         if (Configurations.Last!.Configuration.Members.Length == 1)
         {
@@ -204,7 +204,7 @@ _log = log;
 
         try
         {
-            Folders.NoteDamage(reason);
+            Folders.RecordDamage(reason);
             return $"{reason}; the next start rebuilds this node from the others";
         }
         catch (DiskException failed)
@@ -230,7 +230,7 @@ _log = log;
             var opening = Task.Run(() => OpenRows(folders.Current, mayRebuild));
             try
             {
-                log = OpenLog(folder, options, stop, mayRebuild, isNew: folders.Pointer.IsMending);
+                log = OpenLog(folder, options, stop, mayRebuild, isNew: folders.Pointer.IsRebuilding);
             }
             finally
             {
@@ -239,12 +239,12 @@ _log = log;
 
             await MatchAsync(folders, rows, log, stop, mayRebuild).ConfigureAwait(false);
             var data = Path.GetDirectoryName(folder)!;
-            var commitNote = new CommitNote(LocalDisk.Instance, data);
+            var commitMarker = new CommitMarker(LocalDisk.Instance, data);
             return new NodeStorage(folders, configurations, rows, votes, log)
             {
                 FirstWrite = new FirstWrite(LocalDisk.Instance, data, log),
-                CommitNote = commitNote,
-                CommittedBeforeStart = commitNote.Read(log),
+                CommitMarker = commitMarker,
+                CommittedBeforeStart = commitMarker.Read(log),
             };
         }
         catch
@@ -318,39 +318,39 @@ _log = log;
     {
         if (folders.Pointer.Phase == RebuildPhase.WithoutLog && log.LastIndex < rows.Applied.Index)
         {
-            await log.BeginAnewAsync(rows.Applied.Index, rows.Applied.Term).ConfigureAwait(false);
+            await log.ResetAsync(rows.Applied.Index, rows.Applied.Term).ConfigureAwait(false);
         }
 
         if (folders.Pointer.IsLogBehind(log))
         {
-            await log.BeginAnewAsync(folders.Pointer.Index, folders.Pointer.Term).ConfigureAwait(false);
+            await log.ResetAsync(folders.Pointer.Index, folders.Pointer.Term).ConfigureAwait(false);
         }
 
         var applied = rows.Applied;
-        string? wrong = null;
+        string? error = null;
         if (applied.Index > log.LastIndex || (applied.Index >= log.FirstIndex && log.TermAt(applied.Index) != applied.Term))
         {
-            wrong = $"the rows stand at entry {applied.Index} of term {applied.Term}, and the log, which ends at entry {log.LastIndex}, "
+            error = $"the rows stand at entry {applied.Index} of term {applied.Term}, and the log, which ends at entry {log.LastIndex}, "
                 + "does not have it: one of the two is not this node's, or lost its end";
         }
         else if (applied.Index < log.FirstIndex - 1)
         {
-            wrong = $"the rows stand at entry {applied.Index}, and the log begins only after entry {log.FirstIndex - 1}: the rows lost their end";
+            error = $"the rows stand at entry {applied.Index}, and the log begins only after entry {log.FirstIndex - 1}: the rows lost their end";
         }
 
-        if (wrong is null)
+        if (error is null)
         {
             return;
         }
 
-        wrong = $"{folders.Current}: {wrong}";
+        error = $"{folders.Current}: {error}";
         if (mayRebuild)
         {
-            throw new DamageException(wrong);
+            throw new DamageException(error);
         }
 
-        stop(ExitCode.Corrupt, wrong);
-        throw new LogFailedException(ExitCode.Corrupt, wrong);
+        stop(ExitCode.Corrupt, error);
+        throw new LogFailedException(ExitCode.Corrupt, error);
     }
 
     /// <summary>The local data is damaged, and can be rebuilt from the other nodes.</summary>

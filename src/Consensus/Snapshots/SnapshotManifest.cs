@@ -29,7 +29,7 @@ internal sealed record SnapshotManifest(
     /// <summary>The number of bytes before an offset in one of the files.</summary>
     /// <param name="file">The file's number.</param>
     /// <param name="offset">Where in the file.</param>
-    public long BytesBefore(int file, long offset) => Files.Take(file).Sum(whole => whole.Length) + offset;
+    public long BytesBefore(int file, long offset) => Files.Take(file).Sum(earlier => earlier.Length) + offset;
 
     /// <summary>
     /// Encodes the manifest for the wire and for the receiver's disk: docs/internals/formats/peer.md.
@@ -83,16 +83,16 @@ var time = reader.Int64();
 
         var files = ImmutableArray.CreateBuilder<SnapshotFile>((int)count);
         var names = new HashSet<string>(StringComparer.OrdinalIgnoreCase); // Some file systems ignore case.
-        var room = long.MaxValue;
+        var remaining = long.MaxValue;
         for (var at = 0; at < count; at++)
         {
             var file = new SnapshotFile(reader.Text(), reader.Int64());
-            if (file.Length < 0 || file.Length > room || !IsPlain(file.Name) || !names.Add(file.Name))
+            if (file.Length < 0 || file.Length > remaining || !IsPlain(file.Name) || !names.Add(file.Name))
             {
                 throw new InvalidDataException($"a snapshot with a file '{file.Name}' of {file.Length} bytes");
             }
 
-            room -= file.Length;
+            remaining -= file.Length;
             files.Add(file);
         }
 
@@ -110,5 +110,5 @@ var configurationTerm = reader.Int64();
         name.Length is > 0 and <= MaximumName
         && name[0] != '.'
         && name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '.' or '-' or '_')
-        && !name.EndsWith(IncomingSnapshot.Unfinished, StringComparison.Ordinal);
+        && !name.EndsWith(IncomingSnapshot.PartialSuffix, StringComparison.Ordinal);
 }

@@ -23,32 +23,32 @@ internal sealed partial class SnapshotReceiver(
 {
     private readonly AsyncLock _mutex = new();
     private int _tenths;
-    private bool _lacksRoom;
+    private bool _lacksSpace;
 
     /// <summary>Measures the free disk space; null when it is not monitored.</summary>
-    public Func<Room>? Room { private get; init; }
+    public Func<Room>? DiskSpace { private get; init; }
 
     /// <summary>The progress of the snapshot that is being received; null for none.</summary>
     public SnapshotProgress? Progress { get; private set; }
 
     /// <summary>Handles one frame of the snapshot channel.</summary>
     /// <exception cref="InvalidDataException">The frame is invalid, or was corrupted in transit.</exception>
-    public async ValueTask<byte[]> AnswerAsync(FrameKind kind, ReadOnlyMemory<byte> body, CancellationToken token)
+    public async ValueTask<byte[]> RespondAsync(FrameKind kind, ReadOnlyMemory<byte> body, CancellationToken token)
     {
-        using var turn = await _mutex.TakeAsync(token).ConfigureAwait(false);
+        using var permit = await _mutex.AcquireAsync(token).ConfigureAwait(false);
         try
         {
             return Frame.SnapshotReply(kind switch
             {
                 FrameKind.SnapshotBegin => Begin(body.Span),
-                FrameKind.SnapshotChunk => Take(Frame.ReadChunk(body)),
+                FrameKind.SnapshotChunk => ReceiveChunk(Frame.ReadChunk(body)),
                 FrameKind.SnapshotInstall => await InstallAsync(body).ConfigureAwait(false),
                 _ => throw new InvalidDataException($"a {kind} frame on the connection for snapshots"),
             });
         }
         catch (DiskException full) when (full.IsFull && kind != FrameKind.SnapshotInstall)
         {
-            return Frame.SnapshotReply(LetGo(full));
+            return Frame.SnapshotReply(Discard(full));
         }
         catch (DiskException failed)
         {
@@ -57,49 +57,49 @@ internal sealed partial class SnapshotReceiver(
     }
 
     /// <summary>Waits until nothing is being received or installed, and keeps the lock for good.</summary>
-    public async ValueTask DisposeAsync() => await _mutex.TakeAsync().ConfigureAwait(false);
+    public async ValueTask DisposeAsync() => await _mutex.AcquireAsync().ConfigureAwait(false);
 
     private SnapshotReply Begin(ReadOnlySpan<byte> body)
     {
         var term = new FrameReader(body).Int64();
         if (term < currentTerm())
         {
-            return Refuse($"term {term} has ended");
+            return Reject($"term {term} has ended");
         }
 
         var manifest = SnapshotManifest.Decode(body[8..]);
         if (has(new LogPlace(manifest.Position.Index, manifest.Position.Term)))
         {
-            return Reply(SnapshotAnswer.Installed);
+            return Reply(SnapshotResponse.Installed);
         }
 
         var incoming = folders.Receive(manifest);
-        if (RefuseRoom(manifest.Bytes - incoming.Received) is { } full)
+        if (CheckSpace(manifest.Bytes - incoming.Received) is { } full)
         {
-            folders.Forget();
-            Progress = new SnapshotProgress(manifest.Position.Index, 0, manifest.Bytes) { LacksRoom = true };
-            return Refuse(full) with { File = SnapshotReply.NoRoom };
+            folders.DiscardIncoming();
+            Progress = new SnapshotProgress(manifest.Position.Index, 0, manifest.Bytes) { LacksSpace = true };
+            return Reject(full) with { File = SnapshotReply.NoSpace };
         }
 
         Log.Begun(logger, manifest.Position.Index, manifest.Bytes, incoming.Received);
         _tenths = 0;
-        Note(incoming);
-        return Wanted(incoming);
+        UpdateProgress(incoming);
+        return RequestNext(incoming);
     }
 
     /// <summary>Checks the free space. The old rows stay until the new ones are complete, so both must fit.</summary>
-    private string? RefuseRoom(long missing)
+    private string? CheckSpace(long missing)
     {
-        var room = Room?.Invoke();
-var lacked = _lacksRoom;
-        var needed = missing + (room?.Margin ?? 0);
-        _lacksRoom = missing > 0 && room?.Free < needed;
-        if (!_lacksRoom)
+        var space = DiskSpace?.Invoke();
+var lacked = _lacksSpace;
+        var needed = missing + (space?.Margin ?? 0);
+        _lacksSpace = missing > 0 && space?.Free < needed;
+        if (!_lacksSpace)
         {
             return null;
         }
 
-        var why = $"its disk has no space for the snapshot: it has {room!.Free >> 20} MiB left, and needs "
+        var why = $"its disk has no space for the snapshot: it has {space!.Free >> 20} MiB left, and needs "
             + $"{(needed >> 20) + 1} MiB beside the old rows; give it more space, or stop it and start it with an "
             + "empty data folder";
         if (!lacked)
@@ -110,50 +110,50 @@ var lacked = _lacksRoom;
         return why;
     }
 
-    private SnapshotReply Take(SnapshotChunk chunk)
+    private SnapshotReply ReceiveChunk(SnapshotChunk chunk)
     {
-        if (Refusal(chunk.Term, chunk.Id) is { } refusal)
+        if (Rejection(chunk.Term, chunk.Id) is { } rejection)
         {
-            return Refuse(refusal);
+            return Reject(rejection);
         }
 
         var incoming = folders.Incoming!;
         if (!incoming.IsComplete && chunk.File == incoming.File && chunk.Offset == incoming.Offset)
         {
-            incoming.Take(chunk.Bytes.Span);
-            Note(incoming);
+            incoming.Append(chunk.Bytes.Span);
+            UpdateProgress(incoming);
         }
 
         // Any other chunk was sent before an interruption. The response names the next position in either case.
-        return Wanted(incoming);
+        return RequestNext(incoming);
     }
 
     private async Task<SnapshotReply> InstallAsync(ReadOnlyMemory<byte> body)
     {
         var (term, id) = Read(body.Span);
-        if (Refusal(term, id) is { } refusal)
+        if (Rejection(term, id) is { } rejection)
         {
-            return Refuse(refusal);
+            return Reject(rejection);
         }
 
         var incoming = folders.Incoming!;
         if (!incoming.IsComplete)
         {
-            return Wanted(incoming);
+            return RequestNext(incoming);
         }
 
-        var wrong = await install(incoming).ConfigureAwait(false);
+        var error = await install(incoming).ConfigureAwait(false);
         Progress = null;
-        if (wrong is null)
+        if (error is null)
         {
             measures.SnapshotsInstalled.Add();
-            return Reply(SnapshotAnswer.Installed);
+            return Reply(SnapshotResponse.Installed);
         }
 
-        measures.SnapshotsUnfit.Add();
-        Log.Unfit(logger, incoming.Manifest.Position.Index, wrong);
-        folders.Forget();
-        return Refuse(wrong);
+        measures.SnapshotsInvalid.Add();
+        Log.Unfit(logger, incoming.Manifest.Position.Index, error);
+        folders.DiscardIncoming();
+        return Reject(error);
 
         static (long Term, UInt128 Id) Read(ReadOnlySpan<byte> body)
         {
@@ -165,13 +165,13 @@ var lacked = _lacksRoom;
     /// <summary>
     /// Discards the partial snapshot on a full disk, because the node's own writes need the space more.
     /// </summary>
-    private SnapshotReply LetGo(DiskException full)
+    private SnapshotReply Discard(DiskException full)
     {
         try
         {
-            folders.Forget();
-            Progress = Progress is { } begun ? begun with { Sent = 0, LacksRoom = true } : null;
-            return Refuse(full.Message);
+            folders.DiscardIncoming();
+            Progress = Progress is { } begun ? begun with { Sent = 0, LacksSpace = true } : null;
+            return Reject(full.Message);
         }
         catch (DiskException failed)
         {
@@ -185,7 +185,7 @@ var lacked = _lacksRoom;
         return failed;
     }
 
-    private string? Refusal(long term, UInt128 id) 
+    private string? Rejection(long term, UInt128 id) 
 {
 if (term < currentTerm())
 {
@@ -200,7 +200,7 @@ return "that snapshot was not begun here";
 return null;
 }
 
-    private void Note(IncomingSnapshot incoming)
+    private void UpdateProgress(IncomingSnapshot incoming)
     {
         var received = incoming.Received;
 var total = incoming.Manifest.Bytes;
@@ -213,13 +213,13 @@ var total = incoming.Manifest.Bytes;
         }
     }
 
-    private SnapshotReply Wanted(IncomingSnapshot incoming) => incoming.IsComplete
-        ? Reply(SnapshotAnswer.Complete)
-        : new SnapshotReply(currentTerm(), SnapshotAnswer.GoOn, incoming.File, incoming.Offset, "");
+    private SnapshotReply RequestNext(IncomingSnapshot incoming) => incoming.IsComplete
+        ? Reply(SnapshotResponse.Complete)
+        : new SnapshotReply(currentTerm(), SnapshotResponse.GoOn, incoming.File, incoming.Offset, "");
 
-    private SnapshotReply Reply(SnapshotAnswer answer) => new(currentTerm(), answer, 0, 0, "");
+    private SnapshotReply Reply(SnapshotResponse response) => new(currentTerm(), response, 0, 0, "");
 
-    private SnapshotReply Refuse(string reason) => new(currentTerm(), SnapshotAnswer.Refused, 0, 0, reason);
+    private SnapshotReply Reject(string reason) => new(currentTerm(), SnapshotResponse.Refused, 0, 0, reason);
 
     private static partial class Log
     {

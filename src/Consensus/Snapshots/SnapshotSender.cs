@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// rounds, on its own connection, and never counts as an acknowledgement.
 /// </summary>
 internal sealed partial class SnapshotSender(
-    Member to, IPeerLink link, IRaftLog log, SnapshotShelf shelf, TokenBucket rate, Func<long> currentTerm,
+    Member to, IPeerLink link, IRaftLog log, SnapshotCache cache, TokenBucket rate, Func<long> currentTerm,
     Func<StorageException, Task> fail, Action<int, string> stop, ConsensusMeasures measures, TimeProvider time, ILogger logger) : IDisposable
 {
     /// <summary>Small enough to stay out of the large object heap at both ends.</summary>
@@ -20,10 +20,10 @@ internal sealed partial class SnapshotSender(
     private static readonly TimeSpan _chunkLimit = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan _installLimit = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan _firstPause = TimeSpan.FromMilliseconds(200);
-    private static readonly TimeSpan _longestPause = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan _maxPause = TimeSpan.FromSeconds(30);
 
     private readonly CancellationTokenSource _disposing = new();
-    private ShelvedSnapshot? _begun;
+    private CachedSnapshot? _resumable;
     private int _running;
     private TimeSpan _pause;
     private long _endedAt;
@@ -32,7 +32,7 @@ internal sealed partial class SnapshotSender(
     public SnapshotProgress? Progress { get; private set; }
 
     /// <summary>Starts to send a snapshot, unless a transfer is running or has just failed.</summary>
-    public void Need(long term)
+    public void StartIfIdle(long term)
     {
         if (_disposing.IsCancellationRequested
             || (_pause > TimeSpan.Zero && time.GetElapsedTime(_endedAt) < _pause)
@@ -53,42 +53,42 @@ internal sealed partial class SnapshotSender(
         var startedAt = time.GetTimestamp();
         try
         {
-            var copy = await shelf.TakeAsync(log.FirstIndex - 1, _begun, _disposing.Token).ConfigureAwait(false);
-            _begun = copy;
+            var copy = await cache.AcquireAsync(log.FirstIndex - 1, _resumable, _disposing.Token).ConfigureAwait(false);
+            _resumable = copy;
             try
             {
                 await SendAsync(copy, term, _disposing.Token).ConfigureAwait(false);
-                _begun = null;
+                _resumable = null;
 _pause = TimeSpan.Zero;
             }
             finally
             {
-                shelf.Return(copy);
+                cache.Return(copy);
             }
         }
-        catch (SnapshotRefusedException full) when (full.LacksRoom)
+        catch (SnapshotRejectedException full) when (full.LacksSpace)
         {
             // Drop the copy: it would pin the space of rows that are deleted meanwhile, and a later one may fit. Making
             // a copy reads all rows, so pause long enough to spend at most a tenth of the time on that.
-            shelf.Expire(_begun!);
+            cache.Expire(_resumable!);
             var rest = time.GetElapsedTime(startedAt) * 10;
-            _begun = null;
-_pause = rest > _longestPause ? rest : _longestPause;
-            measures.SnapshotsBroken.Add();
+            _resumable = null;
+_pause = rest > _maxPause ? rest : _maxPause;
+            measures.SnapshotsInterrupted.Add();
             Log.Broken(logger, to.Id, full.Message);
         }
-        catch (Exception broken) when (broken is PeerUnavailableException or SnapshotRefusedException or IOException)
+        catch (Exception broken) when (broken is PeerUnavailableException or SnapshotRejectedException or IOException)
         {
             _pause = _pause == TimeSpan.Zero || Progress is { Sent: > 0 } && broken is PeerUnavailableException
                 ? _firstPause
-                : Backoff.Next(_pause, _longestPause);
-            measures.SnapshotsBroken.Add();
+                : Backoff.Next(_pause, _maxPause);
+            measures.SnapshotsInterrupted.Add();
             Log.Broken(logger, to.Id, broken.Message);
         }
         catch (StorageException full) when (full.Fault == StorageFault.DiskFull)
         {
-            _pause = _longestPause;
-            measures.SnapshotsBroken.Add();
+            _pause = _maxPause;
+            measures.SnapshotsInterrupted.Add();
             Log.Broken(logger, to.Id, full.Message);
         }
         catch (StorageException failed)
@@ -113,41 +113,41 @@ _endedAt = time.GetTimestamp();
         }
     }
 
-    private async Task SendAsync(ShelvedSnapshot copy, long term, CancellationToken token)
+    private async Task SendAsync(CachedSnapshot copy, long term, CancellationToken token)
     {
         var manifest = copy.Manifest;
-        var begunAt = time.GetTimestamp();
+        var startedAt = time.GetTimestamp();
 var total = manifest.Bytes;
-        var reply = await AskAsync(Frame.SnapshotBegin(term, manifest.Encode()), term, _chunkLimit, token).ConfigureAwait(false);
+        var reply = await CallAsync(Frame.SnapshotBegin(term, manifest.Encode()), term, _chunkLimit, token).ConfigureAwait(false);
         Log.Begun(logger, to.Id, manifest.Position.Index, total, manifest.Files.Length, Sent(manifest, reply));
-        while (reply.Answer == SnapshotAnswer.GoOn)
+        while (reply.Response == SnapshotResponse.GoOn)
         {
             reply = await SendFileAsync(copy, reply, term, token).ConfigureAwait(false);
         }
 
-        if (reply.Answer == SnapshotAnswer.Complete)
+        if (reply.Response == SnapshotResponse.Complete)
         {
             reply = await InstallAsync(copy, term, token).ConfigureAwait(false);
         }
 
-        if (reply.Answer != SnapshotAnswer.Installed)
+        if (reply.Response != SnapshotResponse.Installed)
         {
-            throw new SnapshotRefusedException($"{to.Id} responds {reply.Answer} where it should have installed");
+            throw new SnapshotRejectedException($"{to.Id} responds {reply.Response} where it should have installed");
         }
 
-        var took = time.GetElapsedTime(begunAt);
+        var took = time.GetElapsedTime(startedAt);
         measures.SnapshotsSent.Add();
         measures.SnapshotTook?.Invoke(took);
         Log.Installed(logger, to.Id, manifest.Position.Index, (long)took.TotalMilliseconds);
     }
 
-    private async Task<SnapshotReply> InstallAsync(ShelvedSnapshot copy, long term, CancellationToken token)
+    private async Task<SnapshotReply> InstallAsync(CachedSnapshot copy, long term, CancellationToken token)
     {
         try
         {
-            return await AskAsync(Frame.SnapshotInstall(term, copy.Manifest.Id), term, _installLimit, token).ConfigureAwait(false);
+            return await CallAsync(Frame.SnapshotInstall(term, copy.Manifest.Id), term, _installLimit, token).ConfigureAwait(false);
         }
-        catch (SnapshotRefusedException) when (currentTerm() == term)
+        catch (SnapshotRejectedException) when (currentTerm() == term)
         {
             // The copy may have been corrupted since it was made, and with it the rows, whose files it shares.
             await Task.Run(() => RowStore.Verify(copy.Folder), token).ConfigureAwait(false);
@@ -157,27 +157,27 @@ var total = manifest.Bytes;
 
     /// <summary>Sends the rest of the file that the receiver requests.</summary>
     private async Task<SnapshotReply> SendFileAsync(
-        ShelvedSnapshot copy, SnapshotReply wanted, long term, CancellationToken token)
+        CachedSnapshot copy, SnapshotReply requested, long term, CancellationToken token)
     {
         var manifest = copy.Manifest;
-var number = wanted.File;
-        if (number < 0 || number >= manifest.Files.Length || wanted.Offset < 0 || wanted.Offset > manifest.Files[number].Length)
+var number = requested.File;
+        if (number < 0 || number >= manifest.Files.Length || requested.Offset < 0 || requested.Offset > manifest.Files[number].Length)
         {
-            throw new SnapshotRefusedException($"{to.Id} wants byte {wanted.Offset} of file {number}, which the snapshot has not");
+            throw new SnapshotRejectedException($"{to.Id} wants byte {requested.Offset} of file {number}, which the snapshot has not");
         }
 
         using var file = File.OpenHandle(Path.Combine(copy.Folder, manifest.Files[number].Name));
-        while (wanted.Answer == SnapshotAnswer.GoOn && wanted.File == number)
+        while (requested.Response == SnapshotResponse.GoOn && requested.File == number)
         {
-            var length = (int)Math.Min(ChunkBytes, manifest.Files[number].Length - wanted.Offset);
+            var length = (int)Math.Min(ChunkBytes, manifest.Files[number].Length - requested.Offset);
             await rate.TakeAsync(Math.Max(1, length), token).ConfigureAwait(false);
-            wanted = await AskAsync(
-                Chunk(file, manifest.Id, number, wanted.Offset, length, term), term, _chunkLimit, token).ConfigureAwait(false);
+            requested = await CallAsync(
+                Chunk(file, manifest.Id, number, requested.Offset, length, term), term, _chunkLimit, token).ConfigureAwait(false);
             measures.SnapshotBytesSent.Add(length);
-            Progress = new SnapshotProgress(manifest.Position.Index, Sent(manifest, wanted), manifest.Bytes);
+            Progress = new SnapshotProgress(manifest.Position.Index, Sent(manifest, requested), manifest.Bytes);
         }
 
-        return wanted;
+        return requested;
     }
 
     private static byte[] Chunk(SafeFileHandle file, UInt128 id, int number, long offset, int length, long term)
@@ -188,7 +188,7 @@ var number = wanted.File;
             var part = RandomAccess.Read(file, bytes[read..], offset + read);
             if (part == 0)
             {
-                throw new SnapshotRefusedException("a file of the copy became shorter");
+                throw new SnapshotRejectedException("a file of the copy became shorter");
             }
 
             read += part;
@@ -198,26 +198,26 @@ var number = wanted.File;
         return frame;
     }
 
-    private async Task<SnapshotReply> AskAsync(byte[] frame, long term, TimeSpan limit, CancellationToken token)
+    private async Task<SnapshotReply> CallAsync(byte[] frame, long term, TimeSpan limit, CancellationToken token)
     {
         if (currentTerm() != term)
         {
-            throw new SnapshotRefusedException("this node leads no more");
+            throw new SnapshotRejectedException("this node leads no more");
         }
 
         var reply = await link.SendSnapshotAsync(frame, limit, token).ConfigureAwait(false);
-        return reply.Answer != SnapshotAnswer.Refused
+        return reply.Response != SnapshotResponse.Refused
             ? reply
-            : throw new SnapshotRefusedException($"{to.Id} rejects it: {reply.Reason}") { LacksRoom = reply.LacksRoom };
+            : throw new SnapshotRejectedException($"{to.Id} rejects it: {reply.Reason}") { LacksSpace = reply.LacksSpace };
     }
 
-    private static long Sent(SnapshotManifest manifest, in SnapshotReply reply) => reply.Answer == SnapshotAnswer.GoOn
+    private static long Sent(SnapshotManifest manifest, in SnapshotReply reply) => reply.Response == SnapshotResponse.GoOn
         ? manifest.BytesBefore(reply.File, reply.Offset)
         : manifest.Bytes;
 
-    private sealed class SnapshotRefusedException(string message) : Exception(message)
+    private sealed class SnapshotRejectedException(string message) : Exception(message)
     {
-        public bool LacksRoom { get; init; }
+        public bool LacksSpace { get; init; }
     }
 
     private static partial class Log

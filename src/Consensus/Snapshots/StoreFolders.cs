@@ -27,7 +27,7 @@ internal sealed class StoreFolders
 
     private readonly IDisk _disk;
     private readonly string _data;
-    private readonly Lock _pointing = new();
+    private readonly Lock _pointerLock = new();
     private readonly HashSet<string> _stillRead = [];
 
     private StoreFolders(IDisk disk, string data, StorePointer pointer) 
@@ -99,40 +99,40 @@ Pointer = pointer;
     /// </summary>
     public IncomingSnapshot Receive(SnapshotManifest manifest)
     {
-        if (Incoming is { } begun && begun.Manifest.Id == manifest.Id && begun.Manifest.Files.SequenceEqual(manifest.Files))
+        if (Incoming is { } existing && existing.Manifest.Id == manifest.Id && existing.Manifest.Files.SequenceEqual(manifest.Files))
         {
-            return begun;
+            return existing;
         }
 
-        Forget();
+        DiscardIncoming();
         var name = Next(StorePrefix);
         WriteIncoming(name, manifest);
         return Incoming = IncomingSnapshot.Open(_disk, Path.Combine(_data, name), manifest);
     }
 
     /// <summary>Discards the partly received snapshot.</summary>
-    public void Forget()
+    public void DiscardIncoming()
     {
-        if (Incoming is { } begun)
+        if (Incoming is { } existing)
         {
-            begun.Dispose();
+            existing.Dispose();
             Incoming = null;
             _disk.Delete(Path.Combine(_data, IncomingName));
-            _disk.DeleteFolder(begun.Folder);
+            _disk.DeleteFolder(existing.Folder);
             _disk.SyncFolder(_data);
         }
     }
 
     /// <summary>
     /// From now on, and after any crash, the rows are those that were received. The old folder stays until <see cref="CleanRows"/>,
-    /// or until <see cref="RemoveWhenLeftAsync"/> where that is called.
+    /// or until <see cref="RemoveWhenReleasedAsync"/> where that is called.
     /// </summary>
     public void SwitchToReceived()
     {
         var received = Incoming;
         Invariant.Holds(received is { IsComplete: true }, "only a whole snapshot takes the rows' place");
         var position = received.Manifest.Position;
-        Point(pointer => pointer with { Folder = Path.GetFileName(received.Folder), Index = position.Index, Term = position.Term });
+        UpdatePointer(pointer => pointer with { Folder = Path.GetFileName(received.Folder), Index = position.Index, Term = position.Term });
         received.Dispose();
         Incoming = null;
         _disk.Delete(Path.Combine(_data, IncomingName));
@@ -143,9 +143,9 @@ Pointer = pointer;
     /// Records that the rows in use are damaged, before the process ends. The next start then rebuilds the node from
     /// the others, even if the rows open without an error.
     /// </summary>
-    public void NoteDamage(string reason)
+    public void RecordDamage(string reason)
     {
-        Point(pointer => pointer with { Phase = RebuildPhase.Noted, Reason = reason });
+        UpdatePointer(pointer => pointer with { Phase = RebuildPhase.Noted, Reason = reason });
     }
 
     /// <summary>
@@ -154,7 +154,7 @@ Pointer = pointer;
     /// </summary>
     public void BeginRebuild(string reason)
     {
-        Forget();
+        DiscardIncoming();
         if (Pointer.Phase != RebuildPhase.Clearing)
         {
             foreach (var earlier in Names(AsidePrefix))
@@ -165,7 +165,7 @@ Pointer = pointer;
             _disk.SyncFolder(_data);
         }
 
-        Point(_ => new StorePointer(Next(StorePrefix), 0, 0, RebuildPhase.Clearing, reason));
+        UpdatePointer(_ => new StorePointer(Next(StorePrefix), 0, 0, RebuildPhase.Clearing, reason));
     }
 
     /// <summary>
@@ -176,10 +176,10 @@ Pointer = pointer;
     public string SetAside(string log)
     {
         Invariant.Holds(Pointer.Phase == RebuildPhase.Clearing, "a log is set aside only when it is damaged");
-        var begun = Names(AsidePrefix).FirstOrDefault();
-        var folder = Path.Combine(_data, begun ?? Next(AsidePrefix));
+        var existing = Names(AsidePrefix).FirstOrDefault();
+        var folder = Path.Combine(_data, existing ?? Next(AsidePrefix));
         var names = LogFolder.Segments(_disk, log);
-        if (begun is not null || names.Count > 0)
+        if (existing is not null || names.Count > 0)
         {
             _disk.CreateFolder(folder);
 
@@ -193,7 +193,7 @@ Pointer = pointer;
             _disk.SyncFolder(log);
         }
 
-        Point(pointer => pointer with { Phase = RebuildPhase.CatchingUp });
+        UpdatePointer(pointer => pointer with { Phase = RebuildPhase.CatchingUp });
         return folder;
     }
 
@@ -204,40 +204,40 @@ Pointer = pointer;
     /// Records that the log is gone, with the node's acknowledgements and its vote. The node does not count until it
     /// has caught up.
     /// </summary>
-    public void BeginWithoutLog(string reason) => Point(pointer => pointer with { Phase = RebuildPhase.WithoutLog, Reason = reason });
+    public void BeginWithoutLog(string reason) => UpdatePointer(pointer => pointer with { Phase = RebuildPhase.WithoutLog, Reason = reason });
 
     /// <summary>
     /// Whether a missing log is back: the one that the sync marker names, not the one that was created in its place.
     /// </summary>
     public bool HasLogAgain()
     {
-        if (Pointer.Phase != RebuildPhase.WithoutLog || SyncNote.Read(_disk, _data) is not { } noted || LogFolder.IsGone(_disk, _data))
+        if (Pointer.Phase != RebuildPhase.WithoutLog || SyncMarker.Read(_disk, _data) is not { } synced || LogFolder.IsGone(_disk, _data))
         {
             return false;
         }
 
         var folder = Path.Combine(_data, LogFolder.Name);
-        return LogFolder.Segments(_disk, folder).Contains(noted.Sequence)
-            && LogFolder.SaltOf(_disk, Path.Combine(folder, LogFolder.SegmentName(noted.Sequence))) == noted.Salt;
+        return LogFolder.Segments(_disk, folder).Contains(synced.Sequence)
+            && LogFolder.SaltOf(_disk, Path.Combine(folder, LogFolder.SegmentName(synced.Sequence))) == synced.Salt;
     }
 
     /// <summary>Records that the log is back, so the node has lost nothing.</summary>
-    public void EndWithoutLog() => Point(pointer => pointer with { Phase = RebuildPhase.None, Reason = "" });
+    public void EndWithoutLog() => UpdatePointer(pointer => pointer with { Phase = RebuildPhase.None, Reason = "" });
 
     /// <summary>Records that the node has caught up, and counts again.</summary>
     public void EndRebuild()
     {
-        if (Pointer.IsMending)
+        if (Pointer.IsRebuilding)
         {
-            SyncNote.Remove(_disk, _data); // It describes the log that was lost.
+            SyncMarker.Remove(_disk, _data); // It describes the log that was lost.
         }
 
-        Point(pointer => pointer with { Phase = RebuildPhase.None, Reason = "" });
+        UpdatePointer(pointer => pointer with { Phase = RebuildPhase.None, Reason = "" });
         CleanRows();
     }
 
     /// <summary>Records that the folder was empty, in a cluster with other nodes.</summary>
-    public void BeginNew() => Point(pointer => pointer with { Phase = RebuildPhase.New });
+    public void BeginNew() => UpdatePointer(pointer => pointer with { Phase = RebuildPhase.New });
 
     /// <summary>Removes the row folders that are neither in use nor being received, except during a rebuild.</summary>
     public void CleanRows()
@@ -245,7 +245,7 @@ Pointer = pointer;
         lock (_stillRead)
         {
             string?[] kept = [Pointer.Folder, Path.GetFileName(Incoming?.Folder), .. _stillRead];
-            var rows = !Pointer.IsMending ? Names(StorePrefix).Append(StorePointer.First.Folder) : [];
+            var rows = !Pointer.IsRebuilding ? Names(StorePrefix).Append(StorePointer.First.Folder) : [];
             foreach (var name in rows.Where(name => !kept.Contains(name)))
             {
                 _disk.DeleteFolder(Path.Combine(_data, name));
@@ -260,9 +260,9 @@ Pointer = pointer;
     /// After a crash, the next start removes them.
     /// </summary>
     /// <param name="folder">Where they are, as a full path; not <see cref="Current"/> any more.</param>
-    /// <param name="left">Completes when the last reader is done.</param>
+    /// <param name="released">Completes when the last reader is done.</param>
     /// <exception cref="DiskException">The disk failed.</exception>
-    public async Task RemoveWhenLeftAsync(string folder, Task left)
+    public async Task RemoveWhenReleasedAsync(string folder, Task released)
     {
         var name = Path.GetFileName(folder);
         lock (_stillRead)
@@ -270,11 +270,11 @@ Pointer = pointer;
             _stillRead.Add(name);
         }
 
-        await left.ConfigureAwait(false);
+        await released.ConfigureAwait(false);
         lock (_stillRead)
         {
             _stillRead.Remove(name);
-            if (!Pointer.IsMending)
+            if (!Pointer.IsRebuilding)
             {
                 Remove(folder);
             }
@@ -284,9 +284,9 @@ Pointer = pointer;
     /// <summary>
     /// Updates the pointer under a lock, because two callers may change different fields at the same time.
     /// </summary>
-    private void Point(Func<StorePointer, StorePointer> change)
+    private void UpdatePointer(Func<StorePointer, StorePointer> change)
     {
-        lock (_pointing)
+        lock (_pointerLock)
         {
             var to = change(Pointer);
             to.Write(_disk, _data);

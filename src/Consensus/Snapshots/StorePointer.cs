@@ -51,7 +51,7 @@ internal sealed record StorePointer(string Folder, long Index, long Term, Rebuil
     private const int MaximumReason = 1000;
 
     /// <summary>Whether the node's data was damaged or lost, and is not replaced yet.</summary>
-    public bool IsMending => Phase is not (RebuildPhase.None or RebuildPhase.New);
+    public bool IsRebuilding => Phase is not (RebuildPhase.None or RebuildPhase.New);
 
     /// <summary>Where the rows of a new node are.</summary>
     public static StorePointer First { get; } = new("store", 0, 0, RebuildPhase.None, "");

@@ -3,10 +3,10 @@ namespace RaftCluster.Node.Consensus.Telemetry;
 /// <summary>Keeps the last 1,024 durations of an operation, for their median, 99th percentile and maximum.</summary>
 public sealed class LatencyWindow
 {
-    private const int Kept = 1024;
+    private const int Capacity = 1024;
 
     private readonly Lock _gate = new();
-    private readonly long[] _ticks = new long[Kept];
+    private readonly long[] _ticks = new long[Capacity];
     private long _count;
 
     /// <summary>Records one duration.</summary>
@@ -14,7 +14,7 @@ public sealed class LatencyWindow
     {
         lock (_gate)
         {
-            _ticks[_count++ % Kept] = took.Ticks;
+            _ticks[_count++ % Capacity] = took.Ticks;
         }
     }
 
@@ -26,7 +26,7 @@ public sealed class LatencyWindow
         lock (_gate)
         {
             count = _count;
-            sorted = _ticks[..(int)Math.Min(count, Kept)];
+            sorted = _ticks[..(int)Math.Min(count, Capacity)];
         }
 
         if (count == 0)
@@ -45,5 +45,5 @@ public sealed class LatencyWindow
 /// <param name="Count">How often it was done, since the node's start.</param>
 /// <param name="Median">The median.</param>
 /// <param name="High">The 99th percentile.</param>
-/// <param name="Longest">The maximum.</param>
-public sealed record Latency(long Count, TimeSpan Median, TimeSpan High, TimeSpan Longest);
+/// <param name="MaxDuration">The maximum.</param>
+public sealed record Latency(long Count, TimeSpan Median, TimeSpan High, TimeSpan MaxDuration);

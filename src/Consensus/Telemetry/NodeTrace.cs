@@ -66,15 +66,15 @@ var state = headers.TraceState;
     /// <summary>Records the span of a step that has already finished.</summary>
     /// <param name="name">One of <see cref="Spans"/>.</param>
     /// <param name="parent">The parent span.</param>
-    /// <param name="begun">When it began: a <see cref="TimeProvider.GetTimestamp"/> of <paramref name="time"/>.</param>
+    /// <param name="started">When it began: a <see cref="TimeProvider.GetTimestamp"/> of <paramref name="time"/>.</param>
     /// <param name="ended">When it ended, likewise.</param>
     /// <param name="time">The clock.</param>
-    public static void Tell(string name, Activity parent, long begun, long ended, TimeProvider time)
+    public static void RecordFinished(string name, Activity parent, long started, long ended, TimeProvider time)
     {
         var now = time.GetUtcNow().UtcDateTime;
 var stamp = time.GetTimestamp();
         using var step = _source.StartActivity(
-            name, ActivityKind.Internal, parent.Context, startTime: now - time.GetElapsedTime(begun, stamp));
+            name, ActivityKind.Internal, parent.Context, startTime: now - time.GetElapsedTime(started, stamp));
         _ = step?.SetEndTime(now - time.GetElapsedTime(ended, stamp));
     }
 

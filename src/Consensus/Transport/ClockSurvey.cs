@@ -26,10 +26,10 @@ internal static class ClockSurvey
         var clocks = new PeerClocks(clock, options.MaximumClockSkew, NullLogger.Instance);
         var identity = new PeerIdentity(
             options.ClusterId, options.Self.Id, options.Protocols, options.StateVersion, () => configuration.Index, static (_, _) => { });
-        await Task.WhenAll(others.Select(AskAsync)).ConfigureAwait(false);
+        await Task.WhenAll(others.Select(SampleAsync)).ConfigureAwait(false);
         return others.Length > 0 && clock.CountAgreeing() >= (others.Length + 1) / 2;
 
-        async Task AskAsync(Member other)
+        async Task SampleAsync(Member other)
         {
             other = other with { Peer = options.Route(other) };
             using var connection = new PeerConnection(

@@ -13,11 +13,11 @@ internal static class ForwardingFrames
 {
     private const int BatchHeadLength = 8 + 4;
 
-    /// <summary>Beyond this length, a reply accepts only results of up to <see cref="ShortAnswer"/> bytes.</summary>
-    private const int MostForLongAnswers = Frame.MaximumLength / 4 * 3;
-    private const int ShortAnswer = 512;
+    /// <summary>Beyond this length, a reply accepts only results of up to <see cref="ShortResultBytes"/> bytes.</summary>
+    private const int LongResultsLimit = Frame.MaximumLength / 4 * 3;
+    private const int ShortResultBytes = 512;
 
-    private enum Answer : byte
+    private enum Response : byte
     {
         Done = 1,
         Replayed = 2,
@@ -97,20 +97,20 @@ internal static class ForwardingFrames
     }
 
     /// <summary>Builds the reply frame for some batches.</summary>
-    /// <param name="answers">For each batch, the outcomes of its transactions; null when it was not accepted.</param>
-    public static byte[] ProposeReply(IReadOnlyList<Proposal[]?> answers)
+    /// <param name="responses">For each batch, the outcomes of its transactions; null when it was not accepted.</param>
+    public static byte[] ProposeReply(IReadOnlyList<Proposal[]?> responses)
     {
         using var frame = new MemoryStream(256);
         using var writer = new BinaryWriter(frame, Encoding.UTF8);
         frame.Position = Frame.HeadLength;
-        foreach (var batch in answers)
+        foreach (var batch in responses)
         {
             writer.Write(batch?.Length ?? 0);
-            foreach (var answer in batch ?? [])
+            foreach (var response in batch ?? [])
             {
                 var start = frame.Length;
-                Write(writer, answer);
-                if (frame.Length > MostForLongAnswers && frame.Length - start > ShortAnswer)
+                Write(writer, response);
+                if (frame.Length > LongResultsLimit && frame.Length - start > ShortResultBytes)
                 {
                     // Short transactions can read any number of large rows together, and a frame has a limit.
                     frame.SetLength(start);
@@ -119,17 +119,17 @@ internal static class ForwardingFrames
             }
         }
 
-        var whole = frame.ToArray();
-        Frame.WriteHead(whole, FrameKind.ProposeReply, whole.Length - Frame.HeadLength);
-        return whole;
+        var bytes = frame.ToArray();
+        Frame.WriteHead(bytes, FrameKind.ProposeReply, bytes.Length - Frame.HeadLength);
+        return bytes;
     }
 
     /// <summary>Reads the responses to <paramref name="batches"/>.</summary>
     public static Proposal[]?[] ReadProposeReply(ReadOnlyMemory<byte> body, IReadOnlyList<ProposalBatch> batches)
     {
         var reader = new FrameReader(body.Span);
-        var answers = new Proposal[]?[batches.Count];
-        for (var at = 0; at < answers.Length; at++)
+        var responses = new Proposal[]?[batches.Count];
+        for (var at = 0; at < responses.Length; at++)
         {
             var count = reader.Count(1);
             if (count == 0)
@@ -148,52 +148,52 @@ internal static class ForwardingFrames
                 batch[i] = Read(ref reader);
             }
 
-            answers[at] = batch;
+            responses[at] = batch;
         }
 
-        return answers;
+        return responses;
     }
 
-    private static void Write(BinaryWriter writer, Proposal answer)
+    private static void Write(BinaryWriter writer, Proposal response)
     {
-        switch (answer)
+        switch (response)
         {
             case Proposal.Done { Outcome: Outcome.Replayed replayed } done:
-                WriteDone(writer, Answer.Replayed, done);
+                WriteDone(writer, Response.Replayed, done);
                 writer.Write(replayed.Revision);
                 WriteBytes(writer, OutcomeCodec.Encode(replayed.First));
                 break;
             case Proposal.Done { Outcome: Outcome.KeyReused reused } done:
-                WriteDone(writer, Answer.KeyReused, done);
+                WriteDone(writer, Response.KeyReused, done);
                 writer.Write(reused.Revision);
                 break;
             case Proposal.Done done:
-                WriteDone(writer, Answer.Done, done);
+                WriteDone(writer, Response.Done, done);
                 WriteBytes(writer, OutcomeCodec.Encode(done.Outcome));
                 break;
             case Proposal.NotLeader:
-                writer.Write((byte)Answer.NotLeader);
+                writer.Write((byte)Response.NotLeader);
                 break;
             case Proposal.Overloaded:
-                writer.Write((byte)Answer.Overloaded);
+                writer.Write((byte)Response.Overloaded);
                 break;
             case Proposal.TooNew tooNew:
-                writer.Write((byte)Answer.TooNew);
+                writer.Write((byte)Response.TooNew);
                 writer.Write(tooNew.Needed);
                 writer.Write(tooNew.Current);
                 break;
             case Proposal.Unknown unknown:
-                writer.Write((byte)Answer.Unknown);
+                writer.Write((byte)Response.Unknown);
                 WriteBytes(writer, Encoding.UTF8.GetBytes(unknown.Why));
                 break;
             default:
-                throw new InvariantException($"no frame for {answer}");
+                throw new InvariantException($"no frame for {response}");
         }
     }
 
-    private static void WriteDone(BinaryWriter writer, Answer answer, Proposal.Done done)
+    private static void WriteDone(BinaryWriter writer, Response response, Proposal.Done done)
     {
-        writer.Write((byte)answer);
+        writer.Write((byte)response);
         writer.Write(done.Index);
         writer.Write(done.Term);
     }
@@ -206,29 +206,29 @@ internal static class ForwardingFrames
 
     private static Proposal Read(ref FrameReader reader)
     {
-        var answer = (Answer)reader.Byte();
-        if (answer is Answer.Done or Answer.Replayed or Answer.KeyReused)
+        var response = (Response)reader.Byte();
+        if (response is Response.Done or Response.Replayed or Response.KeyReused)
         {
             var index = reader.Int64();
 var term = reader.Int64();
             return new Proposal.Done(
-                answer switch
+                response switch
                 {
-                    Answer.Replayed => new Outcome.Replayed(reader.Int64(), OutcomeCodec.Decode(reader.Bytes(reader.Length()))),
-                    Answer.KeyReused => new Outcome.KeyReused(reader.Int64()),
+                    Response.Replayed => new Outcome.Replayed(reader.Int64(), OutcomeCodec.Decode(reader.Bytes(reader.Length()))),
+                    Response.KeyReused => new Outcome.KeyReused(reader.Int64()),
                     _ => OutcomeCodec.Decode(reader.Bytes(reader.Length())),
                 },
                 index,
                 term);
         }
 
-        return answer switch
+        return response switch
         {
-            Answer.NotLeader => new Proposal.NotLeader(),
-            Answer.Overloaded => new Proposal.Overloaded(),
-            Answer.TooNew => new Proposal.TooNew((int)reader.UInt32(), (int)reader.UInt32()),
-            Answer.Unknown => new Proposal.Unknown(Encoding.UTF8.GetString(reader.Bytes(reader.Length()))),
-            _ => throw new InvalidDataException($"there is no response {(byte)answer} to a proposal"),
+            Response.NotLeader => new Proposal.NotLeader(),
+            Response.Overloaded => new Proposal.Overloaded(),
+            Response.TooNew => new Proposal.TooNew((int)reader.UInt32(), (int)reader.UInt32()),
+            Response.Unknown => new Proposal.Unknown(Encoding.UTF8.GetString(reader.Bytes(reader.Length()))),
+            _ => throw new InvalidDataException($"there is no response {(byte)response} to a proposal"),
         };
     }
 }

@@ -105,13 +105,13 @@ internal static partial class Frame
             : throw new InvalidDataException($"there is no vote of kind {kind}");
     }
 
-    public static byte[] VoteReply(in VoteReply reply) => Numbers(FrameKind.VoteReply, reply.Term, reply.Answer);
+    public static byte[] VoteReply(in VoteReply reply) => Numbers(FrameKind.VoteReply, reply.Term, reply.Response);
 
     public static byte[] AppendReply(in AppendReply reply)
     {
         ReadOnlySpan<long> numbers =
         [
-            reply.Term, reply.LastIndex, reply.Answer, reply.Free, reply.IsLow ? 1 : 0, reply.Clock,
+            reply.Term, reply.LastIndex, reply.Response, reply.Free, reply.IsLow ? 1 : 0, reply.Clock,
             (long)reply.Recovery, reply.CannotCall ? 1 : 0,
         ];
         return Numbers(FrameKind.AppendReply, reply switch
@@ -271,7 +271,7 @@ var length = reader.Length();
         var reason = Encoding.UTF8.GetBytes(reply.Reason);
         var frame = Head(FrameKind.SnapshotReply, (4 * 8) + reason.Length, out var body);
         BinaryPrimitives.WriteInt64LittleEndian(body, reply.Term);
-        BinaryPrimitives.WriteInt64LittleEndian(body[8..], (long)reply.Answer);
+        BinaryPrimitives.WriteInt64LittleEndian(body[8..], (long)reply.Response);
         BinaryPrimitives.WriteInt64LittleEndian(body[16..], reply.File);
         BinaryPrimitives.WriteInt64LittleEndian(body[24..], reply.Offset);
         reason.CopyTo(body[32..]);
@@ -282,7 +282,7 @@ var length = reader.Length();
     {
         var reader = new FrameReader(body.Span);
         return new SnapshotReply(
-            reader.Int64(), (SnapshotAnswer)reader.Int64(), (int)reader.Int64(), reader.Int64(),
+            reader.Int64(), (SnapshotResponse)reader.Int64(), (int)reader.Int64(), reader.Int64(),
             Encoding.UTF8.GetString(reader.Bytes(reader.Remaining)));
     }
 

@@ -31,15 +31,15 @@ internal ref struct FrameReader(ReadOnlySpan<byte> body)
     public int Length()
     {
         var length = BinaryPrimitives.ReadInt32LittleEndian(Take(4));
-        return length >= 0 && length <= Remaining ? length : throw Short();
+        return length >= 0 && length <= Remaining ? length : throw Truncated();
     }
 
     /// <summary>Reads a count of items, and checks that so many can fit into the rest.</summary>
-    /// <param name="least">The minimum size of an item, in bytes.</param>
-    public int Count(int least)
+    /// <param name="minItemBytes">The minimum size of an item, in bytes.</param>
+    public int Count(int minItemBytes)
     {
         var count = BinaryPrimitives.ReadInt32LittleEndian(Take(4));
-        return count >= 0 && count <= Remaining / least ? count : throw Short();
+        return count >= 0 && count <= Remaining / minItemBytes ? count : throw Truncated();
     }
 
     public string Text() => Encoding.UTF8.GetString(Take(Byte()));
@@ -52,7 +52,7 @@ internal ref struct FrameReader(ReadOnlySpan<byte> body)
     {
         if (length > Remaining)
         {
-            throw Short();
+            throw Truncated();
         }
 
         var taken = _body.Slice(Position, length);
@@ -60,5 +60,5 @@ internal ref struct FrameReader(ReadOnlySpan<byte> body)
         return taken;
     }
 
-    private readonly InvalidDataException Short() => new($"a frame of {_body.Length} bytes ends early, at {Position}");
+    private readonly InvalidDataException Truncated() => new($"a frame of {_body.Length} bytes ends early, at {Position}");
 }

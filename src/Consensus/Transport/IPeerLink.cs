@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// The client side of the connections to one other node. Calls of one kind are sequential; different kinds do not wait
 /// for each other.
 /// </summary>
-internal interface IPeerLink : ICopyLink, IDisposable
+internal interface IPeerLink : IReplicaLink, IDisposable
 {
     /// <summary>
     /// The newest entry format that the other node can apply, as it reported last; 0 before its first handshake.
@@ -15,7 +15,7 @@ internal interface IPeerLink : ICopyLink, IDisposable
     int StateVersion { get; }
 
     /// <summary>Whether the other node accepts forwarded proposals; false before its first handshake.</summary>
-    bool TakesProposals { get; }
+    bool AcceptsProposals { get; }
 
     /// <summary>
     /// Whether the other node can read a configuration with DNS names; false before its first handshake.
@@ -55,14 +55,14 @@ internal interface IPeerLink : ICopyLink, IDisposable
     /// <exception cref="PeerUnavailableException">There was no response. The other node may be campaigning.</exception>
     ValueTask<string?> TakeOverAsync(long term, CancellationToken token);
 
-    /// <summary>Has a leader propose something; see <see cref="IPeerDuties.ProposeAsync"/>.</summary>
+    /// <summary>Has a leader propose something; see <see cref="IPeerHandler.ProposeAsync"/>.</summary>
     /// <exception cref="PeerUnavailableException">
     /// There was no response. The batches may have been proposed.
     /// </exception>
     ValueTask<Proposal[]?[]> ProposeAsync(IReadOnlyList<ProposalBatch> batches, CancellationToken token);
 
     /// <inheritdoc/>
-    ValueTask<TReply> ICopyLink.AskCopyAsync<TReply>(
+    ValueTask<TReply> IReplicaLink.CallReplicaAsync<TReply>(
         PeerChannel channel, ReadOnlyMemory<byte> frame, Func<ReadOnlyMemory<byte>, TReply> read, TimeSpan limit, CancellationToken token) =>
         throw new PeerUnavailableException("it has no replica of leaderless tables");
 }
@@ -76,7 +76,7 @@ internal sealed class PeerUnavailableException(string message, Exception? cause 
     /// <summary>
     /// Whether its address refuses connections, which means that the machine is up and the node's process is not.
     /// </summary>
-    public bool IsRefused => InnerException is System.Net.Sockets.SocketException
+    public bool IsRejected => InnerException is System.Net.Sockets.SocketException
     {
         SocketErrorCode: System.Net.Sockets.SocketError.ConnectionRefused
     };
@@ -111,7 +111,7 @@ internal readonly record struct ReadIndexReply(long Index, long LastIndex);
 internal readonly record struct SnapshotChunk(long Term, UInt128 Id, int File, long Offset, ReadOnlyMemory<byte> Bytes);
 
 /// <summary>The receiver's status in a snapshot transfer.</summary>
-internal enum SnapshotAnswer : byte
+internal enum SnapshotResponse : byte
 {
     /// <summary>The snapshot is rejected; the reply has the reason.</summary>
     Refused = 0,
@@ -128,31 +128,31 @@ internal enum SnapshotAnswer : byte
 
 /// <summary>A receiver's response.</summary>
 /// <param name="Term">Its term.</param>
-/// <param name="Answer">Its status.</param>
-/// <param name="File">The number of the file it wants next; in a rejection 0 or <see cref="NoRoom"/>.</param>
+/// <param name="Response">Its status.</param>
+/// <param name="File">The number of the file it wants next; in a rejection 0 or <see cref="NoSpace"/>.</param>
 /// <param name="Offset">Where in it.</param>
 /// <param name="Reason">Why it rejects; empty otherwise.</param>
-internal readonly record struct SnapshotReply(long Term, SnapshotAnswer Answer, int File, long Offset, string Reason)
+internal readonly record struct SnapshotReply(long Term, SnapshotResponse Response, int File, long Offset, string Reason)
 {
     /// <summary>
     /// The rejection code for a snapshot that does not fit. Version 0.2.0 ignores the file number in a rejection, and
     /// sends 0.
     /// </summary>
-    public const int NoRoom = 1;
+    public const int NoSpace = 1;
 
     /// <summary>Whether it rejects the snapshot for lack of disk space.</summary>
-    public bool LacksRoom => Answer == SnapshotAnswer.Refused && File == NoRoom;
+    public bool LacksSpace => Response == SnapshotResponse.Refused && File == NoSpace;
 }
 
 /// <summary>A follower's response to entries.</summary>
 /// <param name="Term">Its term.</param>
 /// <param name="LastIndex">The last index of its log, a hint for a leader whose entries don't fit.</param>
-/// <param name="Answer">The library's heartbeat result.</param>
+/// <param name="Response">The library's heartbeat result.</param>
 /// <param name="Free">The free bytes of its disk; -1 when it does not say.</param>
 /// <param name="IsLow">Whether that is less than its reserve.</param>
 /// <param name="Clock">Its wall clock, in milliseconds since 1970; 0 when it does not say.</param>
 internal readonly record struct AppendReply(
-    long Term, long LastIndex, byte Answer, long Free = -1, bool IsLow = false, long Clock = 0)
+    long Term, long LastIndex, byte Response, long Free = -1, bool IsLow = false, long Clock = 0)
 {
     /// <summary>How far it has recovered from a lost disk.</summary>
     public RecoveryStage Recovery { get; init; }
@@ -196,5 +196,5 @@ internal enum VoteKind : byte
 
 /// <summary>A voter's response.</summary>
 /// <param name="Term">Its term.</param>
-/// <param name="Answer">0 no, 1 yes; 2 is the no of an older version's leader.</param>
-internal readonly record struct VoteReply(long Term, byte Answer);
+/// <param name="Response">0 no, 1 yes; 2 is the no of an older version's leader.</param>
+internal readonly record struct VoteReply(long Term, byte Response);

@@ -20,23 +20,23 @@ internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILo
     public long Confirmed => clock.Confirmed?.ToUnixTimeMilliseconds() ?? 0;
 
     /// <summary>The current timestamp. Read it before a request, and pass it to <see cref="Observe"/>.</summary>
-    public long Asked => clock.GetTimestamp();
+    public long Timestamp => clock.GetTimestamp();
 
     /// <summary>Records a sample of another node's clock.</summary>
     /// <param name="peer">Its id.</param>
-    /// <param name="said">
+    /// <param name="reported">
     /// Its clock, in milliseconds since 1970, at some moment between the request and the response; 0 if it sent none.
     /// </param>
-    /// <param name="askedAt"><see cref="Asked"/> when the request was sent.</param>
+    /// <param name="requestedAt"><see cref="Timestamp"/> when the request was sent.</param>
     /// <param name="confirmed">Its <see cref="Confirmed"/>; 0 if it sent none.</param>
-    public void Observe(string peer, long said, long askedAt, long confirmed = 0)
+    public void Observe(string peer, long reported, long requestedAt, long confirmed = 0)
     {
-        if (TimeOf(said) is not { } wall)
+        if (TimeOf(reported) is not { } wall)
         {
             return;
         }
 
-        var ahead = clock.Observe(peer, wall, askedAt, TimeOf(confirmed));
+        var ahead = clock.Observe(peer, wall, requestedAt, TimeOf(confirmed));
         var isFar = ahead.Duration() > limit;
         if (!_far.TryGetValue(peer, out var wasFar) || wasFar != isFar)
         {
@@ -64,9 +64,9 @@ internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILo
         }
     }
 
-    private static DateTimeOffset? TimeOf(long said) =>
-        said > 0 && said <= DateTimeOffset.MaxValue.ToUnixTimeMilliseconds()
-            ? DateTimeOffset.FromUnixTimeMilliseconds(said)
+    private static DateTimeOffset? TimeOf(long reported) =>
+        reported > 0 && reported <= DateTimeOffset.MaxValue.ToUnixTimeMilliseconds()
+            ? DateTimeOffset.FromUnixTimeMilliseconds(reported)
             : null;
 
     private static partial class Log

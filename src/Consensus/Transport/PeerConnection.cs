@@ -17,9 +17,9 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// <param name="channel">What the connection is for.</param>
 /// <param name="identity">Who this node is.</param>
 /// <param name="clocks">Receives samples of the other node's clock.</param>
-/// <param name="welcomed">Called with the other node's welcome, for each new connection.</param>
+/// <param name="onWelcome">Called with the other node's welcome, for each new connection.</param>
 /// <param name="protection">What protects the connection; null for clear text.</param>
-/// <param name="rest">How long to wait after a failed attempt to connect before the next one.</param>
+/// <param name="reconnectDelay">How long to wait after a failed attempt to connect before the next one.</param>
 /// <param name="stepLimit">How long each round trip of an attempt to connect may take.</param>
 /// <param name="logger">Where it logs.</param>
 internal sealed partial class PeerConnection(
@@ -28,9 +28,9 @@ internal sealed partial class PeerConnection(
     PeerChannel channel,
     PeerIdentity identity,
     PeerClocks clocks,
-    Action<Frame.WelcomeBody> welcomed,
+    Action<Frame.WelcomeBody> onWelcome,
     IPeerProtection? protection,
-    TimeSpan rest,
+    TimeSpan reconnectDelay,
     TimeSpan stepLimit,
     ILogger logger) : IDisposable
 {
@@ -39,14 +39,14 @@ internal sealed partial class PeerConnection(
     /// </summary>
     private static readonly TimeSpan _handshakeLimit = TimeSpan.FromSeconds(10);
 
-    private readonly SemaphoreSlim _turn = new(1, 1);
+    private readonly SemaphoreSlim _callLock = new(1, 1);
     private readonly CancellationTokenSource _closing = new();
     private readonly Lock _connecting = new();
     private Task _attempt = Task.CompletedTask;
     private byte[] _reply = new byte[256];
     private PeerSocket? _socket;
     private long _failedAt;
-    private string? _lastRefusal;
+    private string? _lastRejection;
 
     /// <summary>Sends a frame and awaits the response.</summary>
     /// <param name="frame">The whole frame.</param>
@@ -56,10 +56,10 @@ internal sealed partial class PeerConnection(
     /// <param name="token">Cancels the call.</param>
     /// <exception cref="PeerUnavailableException">No response.</exception>
     /// <exception cref="OperationCanceledException">The caller cancelled the call.</exception>
-    public async ValueTask<TReply> AskAsync<TReply>(
+    public async ValueTask<TReply> CallAsync<TReply>(
         ReadOnlyMemory<byte> frame, FrameKind expected, Func<ReadOnlyMemory<byte>, TReply> read, TimeSpan limit, CancellationToken token)
     {
-        await _turn.WaitAsync(token).ConfigureAwait(false);
+        await _callLock.WaitAsync(token).ConfigureAwait(false);
         try
         {
             using var expiry = CancellationTokenSource.CreateLinkedTokenSource(token);
@@ -67,7 +67,7 @@ internal sealed partial class PeerConnection(
             var sent = false;
             try
             {
-                CloseIfOver();
+                CloseIfStale();
                 // Closing the link clears the field, and aborts any request on the socket.
                 PeerSocket? socket;
                 while ((socket = Volatile.Read(ref _socket)) is null)
@@ -77,7 +77,7 @@ internal sealed partial class PeerConnection(
                     expiry.Token.ThrowIfCancellationRequested();
                 }
 
-                RefuseToOverwrite(socket.Lineage);
+                ThrowIfWouldOverwrite(socket.Lineage);
                 sent = true;
                 await socket.SendAsync(frame, expiry.Token).ConfigureAwait(false);
                 PeerTraffic.Sent.Add(frame.Length);
@@ -101,9 +101,9 @@ internal sealed partial class PeerConnection(
 
                 if (lost is OperationCanceledException or SocketException or IOException or InvalidDataException or ObjectDisposedException)
                 {
-                    var away = lost as PeerUnavailableException ?? NoAnswer(lost, limit);
-                    away.IsSent = sent;
-                    throw away;
+                    var unavailable = lost as PeerUnavailableException ?? NoResponse(lost, limit);
+                    unavailable.IsSent = sent;
+                    throw unavailable;
                 }
 
                 throw;
@@ -111,7 +111,7 @@ internal sealed partial class PeerConnection(
         }
         finally
         {
-            _turn.Release();
+            _callLock.Release();
         }
     }
 
@@ -122,18 +122,18 @@ internal sealed partial class PeerConnection(
     /// <exception cref="OperationCanceledException">The caller cancelled the call.</exception>
     public async ValueTask<bool> PrepareAsync(CancellationToken token)
     {
-        if (!await _turn.WaitAsync(0, token).ConfigureAwait(false))
+        if (!await _callLock.WaitAsync(0, token).ConfigureAwait(false))
         {
             return true;
         }
 
         try
         {
-            CloseIfOver();
+            CloseIfStale();
         }
         finally
         {
-            _turn.Release();
+            _callLock.Release();
         }
 
         var attempt = Connect();
@@ -148,7 +148,7 @@ internal sealed partial class PeerConnection(
         Close();
     }
 
-    private PeerUnavailableException NoAnswer(Exception lost, TimeSpan limit)
+    private PeerUnavailableException NoResponse(Exception lost, TimeSpan limit)
     {
         var reason = lost is OperationCanceledException ? $"not within {limit.TotalMilliseconds:0} ms" : lost.Message;
         return new PeerUnavailableException($"{to.Id} at {to.Peer} did not respond: {reason}", lost);
@@ -162,7 +162,7 @@ internal sealed partial class PeerConnection(
             if (_attempt.IsCompleted)
             {
                 _ = _attempt.Exception; // Observe the exception: the attempt may have had no waiter.
-                _attempt = Volatile.Read(ref _socket) is null ? ConnectAfterRestAsync() : Task.CompletedTask;
+                _attempt = Volatile.Read(ref _socket) is null ? ConnectAfterDelayAsync() : Task.CompletedTask;
             }
 
             return _attempt;
@@ -174,9 +174,9 @@ internal sealed partial class PeerConnection(
     /// thousands of times a second, and each failure costs more than an entry does. To the library, the pause looks
     /// like a slow member.
     /// </summary>
-    private async Task ConnectAfterRestAsync()
+    private async Task ConnectAfterDelayAsync()
     {
-        var left = _failedAt == 0 ? TimeSpan.Zero : rest - Stopwatch.GetElapsedTime(_failedAt);
+        var left = _failedAt == 0 ? TimeSpan.Zero : reconnectDelay - Stopwatch.GetElapsedTime(_failedAt);
         if (left > TimeSpan.Zero)
         {
             await Task.Delay(left, _closing.Token).ConfigureAwait(false);
@@ -228,35 +228,35 @@ internal sealed partial class PeerConnection(
                 identity.StateVersion,
                 identity.Lineage(),
                 identity.Testify(to.Id));
-            var sentAt = clocks.Asked;
+            var sentAt = clocks.Timestamp;
             await connecting.SendAsync(Frame.Hello(hello), token).ConfigureAwait(false);
             var (kind, body) = await ReceiveAsync(connecting, token).ConfigureAwait(false);
             if (kind != FrameKind.Welcome)
             {
-                var (removedBy, refusal) = kind == FrameKind.Removed
+                var (removedBy, rejection) = kind == FrameKind.Removed
                     ? Frame.ReadRemoved(body.Span)
                     : (0, Encoding.UTF8.GetString(body.Span));
-                if (refusal != _lastRefusal && !HelloRefusal.IsPassing(refusal))
+                if (rejection != _lastRejection && !HelloRejection.IsTransient(rejection))
                 {
-                    Log.Refused(logger, to.Id, to.Peer.ToString(), refusal);
-                    _lastRefusal = refusal;
+                    Log.Refused(logger, to.Id, to.Peer.ToString(), rejection);
+                    _lastRejection = rejection;
                 }
 
                 if (removedBy > 0)
                 {
-                    identity.Removed(removedBy, refusal);
+                    identity.Removed(removedBy, rejection);
                 }
 
-                throw new PeerUnavailableException($"{to.Id} at {to.Peer} rejected this node: {refusal}");
+                throw new PeerUnavailableException($"{to.Id} at {to.Peer} rejected this node: {rejection}");
             }
 
-            _lastRefusal = null;
+            _lastRejection = null;
             var welcome = Frame.ReadWelcome(body.Span);
             connecting.Lineage = welcome.Lineage;
             host.Found(connecting.Remote);
             clocks.Observe(to.Id, welcome.Clock, sentAt, welcome.Time);
             identity.Testified?.Invoke(to.Id, welcome.Lineage, welcome.Testimony);
-            welcomed(welcome);
+            onWelcome(welcome);
             return connecting;
         }
         catch
@@ -282,18 +282,18 @@ internal sealed partial class PeerConnection(
             throw new InvalidDataException($"a frame of {length} bytes, of at most {Frame.MaximumLength}");
         }
 
-        var whole = Frame.HeadLength + length;
-        if (whole > _reply.Length)
+        var frameLength = Frame.HeadLength + length;
+        if (frameLength > _reply.Length)
         {
-            Array.Resize(ref _reply, whole);
+            Array.Resize(ref _reply, frameLength);
         }
 
-        while (have < whole)
+        while (have < frameLength)
         {
             have += await ReceiveSomeAsync(from, _reply.AsMemory(have), token).ConfigureAwait(false);
         }
 
-        return have == whole
+        return have == frameLength
             ? ((FrameKind)_reply[4], _reply.AsMemory(Frame.HeadLength, length))
             : throw new InvalidDataException("more than one response to one request");
     }
@@ -309,12 +309,12 @@ internal sealed partial class PeerConnection(
     /// that it has restarted since the last request, which for votes may be long ago. Using that socket would cost an
     /// election.
     /// </summary>
-    private void CloseIfOver()
+    private void CloseIfStale()
     {
         try
         {
             // This node's first write may have come since the hello. The next hello states it, and is rejected.
-            if (_socket is { } socket && (socket.IsOver || socket.Lineage.Contradicts(identity.Lineage())))
+            if (_socket is { } socket && (socket.IsClosedByPeer || socket.Lineage.Contradicts(identity.Lineage())))
             {
                 Close();
             }
@@ -330,7 +330,7 @@ internal sealed partial class PeerConnection(
     /// deposed, or leads another history. Indexes and terms repeat across histories, so the other node could not detect
     /// that from the entries.
     /// </summary>
-    private void RefuseToOverwrite(Lineage other)
+    private void ThrowIfWouldOverwrite(Lineage other)
     {
         if (channel is not (PeerChannel.Entries or PeerChannel.Snapshots) || !identity.LacksWritesOf(other))
         {
@@ -338,10 +338,10 @@ internal sealed partial class PeerConnection(
         }
 
         var reason = ExclusionMessages.LeaderLacksWrites(identity.NodeId, to.Id);
-        if (reason != _lastRefusal)
+        if (reason != _lastRejection)
         {
             Log.Refused(logger, to.Id, to.Peer.ToString(), reason);
-            _lastRefusal = reason;
+            _lastRejection = reason;
         }
 
         throw new PeerUnavailableException(reason);

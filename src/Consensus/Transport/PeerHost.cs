@@ -16,17 +16,17 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     /// <summary>
     /// How long a lookup's result is cached. A node that is down is tried ten times a second, on each of its channels.
     /// </summary>
-    internal static readonly TimeSpan Fresh = TimeSpan.FromSeconds(1);
+    internal static readonly TimeSpan CacheTime = TimeSpan.FromSeconds(1);
 
     /// <summary>How long to wait for a lookup when there is an older result.</summary>
-    internal static readonly TimeSpan TimeLimit = TimeSpan.FromMilliseconds(50);
+    internal static readonly TimeSpan LookupTimeout = TimeSpan.FromMilliseconds(50);
 
-    private readonly Lock _asking = new();
+    private readonly Lock _lookupLock = new();
     private Task<Answer>? _lookup;
-    private long _askedAt;
+    private long _lookupStartedAt;
     private volatile IPAddress[]? _known;
     private int _first;
-    private volatile bool _isElsewhere;
+    private volatile bool _prefersAlternative;
     private volatile bool _isFound;
     private volatile EndPoint? _reachedHere;
 
@@ -34,7 +34,7 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     /// An alternative address of the node, given at startup. When all nodes have moved at once, the configured
     /// addresses no longer work.
     /// </summary>
-    public PeerHost? Elsewhere { private get; init; }
+    public PeerHost? Alternative { private get; init; }
 
     /// <summary>
     /// Records a successful handshake. After one at the configured address, the alternative is never tried again.
@@ -46,14 +46,14 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     public void Found(EndPoint at)
     {
         var isHere = at.Equals(_reachedHere);
-        _isElsewhere = !isHere;
+        _prefersAlternative = !isHere;
         _isFound |= isHere;
     }
 
     /// <summary>
     /// Records that no node, or the wrong one, responded. The next attempt starts with the other address.
     /// </summary>
-    public void Missed() => _isElsewhere = Elsewhere is not null && !_isFound && !_isElsewhere;
+    public void Missed() => _prefersAlternative = Alternative is not null && !_isFound && !_prefersAlternative;
 
     /// <summary>Connects.</summary>
     /// <param name="token">Cancels the attempt. The next one then starts with another address.</param>
@@ -63,19 +63,19 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     /// </exception>
     public async ValueTask<Socket> ConnectAsync(CancellationToken token)
     {
-        if (Elsewhere is not { } other || _isFound)
+        if (Alternative is not { } other || _isFound)
         {
             return await ConnectHereAsync(token).ConfigureAwait(false);
         }
 
-        var (first, second) = _isElsewhere ? (other, this) : (this, other);
+        var (first, second) = _prefersAlternative ? (other, this) : (this, other);
         try
         {
             return await first.ConnectHereAsync(token).ConfigureAwait(false);
         }
         catch (SocketException)
         {
-            _isElsewhere = second == other;
+            _prefersAlternative = second == other;
             return await second.ConnectHereAsync(token).ConfigureAwait(false);
         }
     }
@@ -88,13 +88,13 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
         var first = Volatile.Read(ref _first);
         for (var tried = 0; tried < addresses.Length; tried++)
         {
-            var turn = (first + tried) % addresses.Length;
-            var to = addresses[turn];
+            var position = (first + tried) % addresses.Length;
+            var to = addresses[position];
             var connecting = new Socket(to.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
             try
             {
                 await connecting.ConnectAsync(new IPEndPoint(to, address.Port), token).ConfigureAwait(false);
-                Volatile.Write(ref _first, turn);
+                Volatile.Write(ref _first, position);
                 _reachedHere = connecting.RemoteEndPoint;
                 return connecting;
             }
@@ -103,7 +103,7 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
                 connecting.Dispose();
                 if (lost is not SocketException unable)
                 {
-                    Volatile.Write(ref _first, turn + 1);
+                    Volatile.Write(ref _first, position + 1);
                     throw;
                 }
 
@@ -117,12 +117,12 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     private async ValueTask<IPAddress[]> FindAsync(CancellationToken token)
     {
         Task<Answer> lookup;
-        lock (_asking)
+        lock (_lookupLock)
         {
-            if (_lookup is null || (_lookup.IsCompleted && time.GetElapsedTime(_askedAt) >= Fresh))
+            if (_lookup is null || (_lookup.IsCompleted && time.GetElapsedTime(_lookupStartedAt) >= CacheTime))
             {
-                _lookup = AskAsync();
-_askedAt = time.GetTimestamp();
+                _lookup = ResolveAsync();
+_lookupStartedAt = time.GetTimestamp();
             }
 
             lookup = _lookup;
@@ -131,12 +131,12 @@ _askedAt = time.GetTimestamp();
         if (_known is not { } known)
         {
             var first = await lookup.WaitAsync(token).ConfigureAwait(false);
-            return first.Addresses ?? throw first.Fault!;
+            return first.Addresses ?? throw first.Error!;
         }
 
         try
         {
-            return (await lookup.WaitAsync(TimeLimit, time, token).ConfigureAwait(false)).Addresses ?? known;
+            return (await lookup.WaitAsync(LookupTimeout, time, token).ConfigureAwait(false)).Addresses ?? known;
         }
         catch (TimeoutException)
         {
@@ -144,7 +144,7 @@ _askedAt = time.GetTimestamp();
         }
     }
 
-    private async Task<Answer> AskAsync()
+    private async Task<Answer> ResolveAsync()
     {
         try
         {
@@ -165,5 +165,5 @@ _askedAt = time.GetTimestamp();
     }
 
     /// <summary>The result of a DNS lookup: addresses, or the error.</summary>
-    private readonly record struct Answer(IPAddress[]? Addresses, SocketException? Fault);
+    private readonly record struct Answer(IPAddress[]? Addresses, SocketException? Error);
 }

@@ -6,17 +6,17 @@ namespace RaftCluster.Node.Consensus.Transport;
 internal sealed class PeerLink : IPeerLink
 {
     /// <summary>The minimum timeout for connecting, however short the election timeout is.</summary>
-    private static readonly TimeSpan _shortestConnect = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _minConnectTimeout = TimeSpan.FromSeconds(1);
 
-    private static readonly PeerChannel[] _copyChannels = [PeerChannel.CopyWrites, PeerChannel.CopyReads, PeerChannel.CopyComparisons];
+    private static readonly PeerChannel[] _replicaChannels = [PeerChannel.CopyWrites, PeerChannel.CopyReads, PeerChannel.CopyComparisons];
 
     private readonly PeerConnection _entries;
     private readonly PeerConnection _votes;
-    private readonly PeerConnection _questions;
+    private readonly PeerConnection _queries;
     private readonly PeerConnection _snapshots;
     private readonly PeerConnection _orders;
     private readonly PeerConnection _proposals;
-    private readonly PeerConnection[] _copies;
+    private readonly PeerConnection[] _replicaConnections;
     private readonly TimeSpan _limit;
     private readonly PeerClocks _clocks;
     private readonly string _to;
@@ -30,28 +30,28 @@ _clocks = clocks;
         to = to with { Peer = options.Route(to) };
         var host = new PeerHost(to.Peer, options.Resolve, TimeProvider.System)
         {
-            Elsewhere = options.Elsewhere(to.Id) is { } other && other != to.Peer ? new PeerHost(other, options.Resolve, TimeProvider.System) : null,
+            Alternative = options.AlternativeAddress(to.Id) is { } other && other != to.Peer ? new PeerHost(other, options.Resolve, TimeProvider.System) : null,
         };
 
         _limit = options.ElectionTimeout * 2;
-        var connectLimit = _limit > _shortestConnect ? _limit : _shortestConnect;
+        var connectLimit = _limit > _minConnectTimeout ? _limit : _minConnectTimeout;
         _entries = To(PeerChannel.Entries, options.HeartbeatInterval);
         _votes = To(PeerChannel.Votes, TimeSpan.Zero);
-        _questions = To(PeerChannel.Questions, TimeSpan.Zero);
+        _queries = To(PeerChannel.Questions, TimeSpan.Zero);
         _snapshots = To(PeerChannel.Snapshots, TimeSpan.Zero);
         _orders = To(PeerChannel.Orders, TimeSpan.Zero);
         _proposals = To(PeerChannel.Proposals, TimeSpan.Zero);
-        _copies = [.. _copyChannels.Select(channel => To(channel, TimeSpan.Zero))];
+        _replicaConnections = [.. _replicaChannels.Select(channel => To(channel, TimeSpan.Zero))];
 
-        PeerConnection To(PeerChannel channel, TimeSpan rest) =>
-            new(to, host, channel, identity, clocks, Welcomed, options.Protection, rest, connectLimit, logger);
+        PeerConnection To(PeerChannel channel, TimeSpan reconnectDelay) =>
+            new(to, host, channel, identity, clocks, Welcomed, options.Protection, reconnectDelay, connectLimit, logger);
     }
 
     public int StateVersion => _stateVersion;
 
     public bool KnowsNames => _protocol >= Frame.FirstWithNames;
 
-    public bool TakesProposals => _protocol >= Frame.FirstWithProposals;
+    public bool AcceptsProposals => _protocol >= Frame.FirstWithProposals;
 
     public async ValueTask<AppendReply> AppendAsync(AppendRequest request, CancellationToken token)
     {
@@ -60,11 +60,11 @@ _clocks = clocks;
         try
         {
             Frame.WriteAppend(frame.AsSpan(0, length), request);
-            var asked = _clocks.Asked;
-            var reply = await _entries.AskAsync(
+            var requestedAt = _clocks.Timestamp;
+            var reply = await _entries.CallAsync(
                 frame.AsMemory(0, length), FrameKind.AppendReply, Frame.ReadAppendReply, _limit,
                 token).ConfigureAwait(false);
-            _clocks.Observe(_to, reply.Clock, asked);
+            _clocks.Observe(_to, reply.Clock, requestedAt);
             return reply;
         }
         finally
@@ -76,10 +76,10 @@ _clocks = clocks;
     public async ValueTask PrepareAsync(CancellationToken token)
     {
         // Connect one after the other, the most urgent first, because many handshakes at once would all be slow.
-        PeerConnection[] connections = [_votes, _entries, _questions, _orders, _proposals];
+        PeerConnection[] connections = [_votes, _entries, _queries, _orders, _proposals];
         foreach (var connection in connections)
         {
-            if ((connection != _proposals || TakesProposals)
+            if ((connection != _proposals || AcceptsProposals)
                 && !await connection.PrepareAsync(token).ConfigureAwait(false))
             {
                 return;
@@ -88,23 +88,23 @@ _clocks = clocks;
     }
 
     public ValueTask<VoteReply> VoteAsync(VoteRequest request, CancellationToken token) =>
-        _votes.AskAsync(Frame.Vote(request), FrameKind.VoteReply, ReadVoteReply, _limit, token);
+        _votes.CallAsync(Frame.Vote(request), FrameKind.VoteReply, ReadVoteReply, _limit, token);
 
     public async ValueTask<ReadIndexReply?> ConfirmAsync(CancellationToken token)
     {
-        var asked = _clocks.Asked;
-        var (readIndex, clock, time) = await _questions.AskAsync(
+        var requestedAt = _clocks.Timestamp;
+        var (readIndex, clock, time) = await _queries.CallAsync(
             Frame.Numbers(FrameKind.Confirm), FrameKind.ConfirmReply, ReadConfirmReply, _limit,
             token).ConfigureAwait(false);
-        _clocks.Observe(_to, clock, asked, time);
+        _clocks.Observe(_to, clock, requestedAt, time);
         return readIndex;
     }
 
     public ValueTask<SnapshotReply> SendSnapshotAsync(ReadOnlyMemory<byte> frame, TimeSpan limit, CancellationToken token) =>
-        _snapshots.AskAsync(frame, FrameKind.SnapshotReply, Frame.ReadSnapshotReply, limit, token);
+        _snapshots.CallAsync(frame, FrameKind.SnapshotReply, Frame.ReadSnapshotReply, limit, token);
 
     public ValueTask<string?> TakeOverAsync(long term, CancellationToken token) =>
-        _orders.AskAsync(
+        _orders.CallAsync(
             Frame.Numbers(FrameKind.TakeOver, term), FrameKind.TakeOverReply, ReadTakeOverReply, _limit / 2, token);
 
     public async ValueTask<Proposal[]?[]> ProposeAsync(IReadOnlyList<ProposalBatch> batches, CancellationToken token)
@@ -114,7 +114,7 @@ _clocks = clocks;
         try
         {
             ForwardingFrames.WritePropose(frame.AsSpan(0, length), batches);
-            return await _proposals.AskAsync(
+            return await _proposals.CallAsync(
                 frame.AsMemory(0, length),
                 FrameKind.ProposeReply,
                 reply => ForwardingFrames.ReadProposeReply(reply, batches),
@@ -128,16 +128,16 @@ _clocks = clocks;
         }
     }
 
-    public ValueTask<TReply> AskCopyAsync<TReply>(
+    public ValueTask<TReply> CallReplicaAsync<TReply>(
         PeerChannel channel, ReadOnlyMemory<byte> frame, Func<ReadOnlyMemory<byte>, TReply> read, TimeSpan limit, CancellationToken token) =>
-        _copies[Array.IndexOf(_copyChannels, channel)].AskAsync(frame, FrameKind.CopiesReply, read, limit, token);
+        _replicaConnections[Array.IndexOf(_replicaChannels, channel)].CallAsync(frame, FrameKind.CopiesReply, read, limit, token);
 
     public void Dispose()
     {
-        Array.ForEach(_copies, connection => connection.Dispose());
+        Array.ForEach(_replicaConnections, connection => connection.Dispose());
         _entries.Dispose();
         _votes.Dispose();
-        _questions.Dispose();
+        _queries.Dispose();
         _snapshots.Dispose();
         _orders.Dispose();
         _proposals.Dispose();

@@ -18,7 +18,7 @@ internal sealed class PeerSocket : IDisposable
     /// Whether the other end has closed the connection. It never sends unrequested data, so a readable socket means
     /// that.
     /// </summary>
-    public bool IsOver => _socket.Poll(0, SelectMode.SelectRead);
+    public bool IsClosedByPeer => _socket.Poll(0, SelectMode.SelectRead);
 
     /// <summary>The address of the other end.</summary>
     public EndPoint Remote => _socket.RemoteEndPoint!;

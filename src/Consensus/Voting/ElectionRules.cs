@@ -13,21 +13,21 @@ namespace RaftCluster.Node.Consensus.Voting;
 /// <param name="self">The node's name.</param>
 /// <param name="mode">Who decides that it stands.</param>
 /// <param name="timeout">The election timeout.</param>
-/// <param name="chance">Returns random numbers from 0 up to 1.</param>
-internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan timeout, Func<double> chance)
+/// <param name="random">Returns random numbers from 0 up to 1.</param>
+internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan timeout, Func<double> random)
 {
     /// <summary>After how many election timeouts without a leader a drained node stands.</summary>
     public const int TimeoutsOfLastResort = 4;
 
-    private static readonly TimeSpan _longestTurn = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan _maxSlot = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan _betweenRollCalls = TimeSpan.FromMilliseconds(20);
 
-    private readonly TimeSpan _turn = TurnOf(timeout);
+    private readonly TimeSpan _slot = SlotOf(timeout);
     private Poll? _poll;
     private Clearance? _clearance;
     private (TimeSpan At, TimeSpan? HeardAt)? _gone;
     private (long Term, TimeSpan At)? _led;
-    private TimeSpan? _heardAt;
+    private TimeSpan? _lastContactAt;
     private TimeSpan _electingUntil;
     private TimeSpan _pausedUntil;
     private TimeSpan _heldBackUntil;
@@ -39,15 +39,15 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     public bool IsDrained { get; set; }
 
     /// <summary>Whether a new cluster bootstraps only when every voter reports that it has no entries.</summary>
-    public bool NeedsAllToBegin { get; init; }
+    public bool NeedsAllToBootstrap { get; init; }
 
     /// <summary>Whether an operator wants the node to stand now.</summary>
-    public bool IsCalled { get; set; }
+    public bool IsCampaignRequested { get; set; }
 
     /// <summary>
     /// The time by which candidates are staggered: about the duration of an election among nearby nodes.
     /// </summary>
-    public static TimeSpan TurnOf(TimeSpan timeout) => Min(timeout / 6, _longestTurn);
+    public static TimeSpan SlotOf(TimeSpan timeout) => Min(timeout / 6, _maxSlot);
 
     /// <summary>
     /// How many voters campaign before a node: those between the leader and it, going round the list.
@@ -78,7 +78,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         }
 
         var dueAt = DueAt(view);
-        if (view.KnowsLeader && now >= dueAt && _poll is null && (_failures > 0 || !MayStand(view, now)))
+        if (view.KnowsLeader && now >= dueAt && _poll is null && (_failures > 0 || !MayCampaign(view, now)))
         {
             return new Step.ForgetLeader();
         }
@@ -87,7 +87,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     }
 
     /// <summary>Decides on a candidate's request.</summary>
-    public Verdict Answer(in VoteRequest request, in NodeView view, TimeSpan now)
+    public Verdict Respond(in VoteRequest request, in NodeView view, TimeSpan now)
     {
         // A node with an empty folder may have lost what it acknowledged, so it votes only to bootstrap a cluster.
         _knowsOfEntries |= request.LastIndex > 0;
@@ -110,7 +110,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         }
 
         // Reject while this node leads, or has recent contact with a leader that is not known to be gone.
-        if (view.Leads || (!IsLeaderGone(view) && now - view.HeardAt < timeout))
+        if (view.Leads || (!IsLeaderGone(view) && now - view.LastContactAt < timeout))
         {
             return Verdict.Refuse;
         }
@@ -134,7 +134,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     /// Delays this node's own campaign after it has agreed to a candidate, because two candidates would split the
     /// votes.
     /// </summary>
-    public void HoldBack(TimeSpan now) => _heldBackUntil = now + (_turn * 2);
+    public void HoldBack(TimeSpan now) => _heldBackUntil = now + (_slot * 2);
 
     /// <summary>
     /// Records that a leader's process has certainly ended, so there is no need to wait for the timeout.
@@ -143,20 +143,20 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     {
         if (view.LastLeader == leader)
         {
-            _gone = (now, view.HeardAt);
+            _gone = (now, view.LastContactAt);
         }
     }
 
     /// <summary>Whether the last known leader's process has certainly ended.</summary>
-    public bool IsLeaderGone(in NodeView view) => _gone is { } gone && gone.HeardAt == view.HeardAt;
+    public bool IsLeaderGone(in NodeView view) => _gone is { } gone && gone.HeardAt == view.LastContactAt;
 
     /// <summary>Handles a leader's order to take over, which clears this node to campaign without a pre-vote.</summary>
     /// <returns>The reason to decline; null when it campaigns.</returns>
-    public string? Order(long term, in NodeView view, TimeSpan now)
+    public string? AcceptTakeOver(long term, in NodeView view, TimeSpan now)
     {
-        if (Refusal(view) is { } refusal)
+        if (Rejection(view) is { } rejection)
         {
-            return refusal;
+            return rejection;
         }
 
         if (view.Term != term)
@@ -164,14 +164,14 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
             return $"is in term {view.Term}, not {term}";
         }
 
-        Clear(VoteKind.HandedOver, view, now);
+        GrantClearance(VoteKind.HandedOver, view, now);
         return null;
     }
 
     /// <summary>Whether the library may raise the term now. Every path to an election passes this check.</summary>
     public bool IsCleared(in NodeView view, TimeSpan now) =>
         _clearance is { } given && given.Term == view.Term && now < given.Until
-        && (given.Kind == VoteKind.HandedOver || given.HeardAt == view.HeardAt);
+        && (given.Kind == VoteKind.HandedOver || given.LastContactAt == view.LastContactAt);
 
     /// <summary>
     /// Called after the library has raised the term and voted for this node. The caller sends the returned poll to the
@@ -185,15 +185,15 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     }
 
     /// <summary>Why the node does not campaign, even on request; null when it may.</summary>
-    public string? Refusal(in NodeView view) => Lack(view) ?? (IsDrained ? "is drained" : null);
+    public string? Rejection(in NodeView view) => Disqualification(view) ?? (IsDrained ? "is drained" : null);
 
     /// <summary>
     /// Since when the node has had no leader: its last leader contact, the end of its own leadership, or its start.
     /// </summary>
-    public TimeSpan SilentSince(in NodeView view) => Max(view.HeardAt ?? default, _led?.At ?? default);
+    public TimeSpan SilentSince(in NodeView view) => Max(view.LastContactAt ?? default, _led?.At ?? default);
 
     /// <summary>The last known leader, which may be this node; null for none.</summary>
-    public string? LastLeader(in NodeView view) => _led?.At >= (view.HeardAt ?? default) ? self : view.LastLeader;
+    public string? LastLeader(in NodeView view) => _led?.At >= (view.LastContactAt ?? default) ? self : view.LastLeader;
 
     private void Observe(in NodeView view, TimeSpan now)
     {
@@ -204,9 +204,9 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         }
 
         _leads = view.Leads;
-        if (view.Leads || view.HeardAt != _heardAt)
+        if (view.Leads || view.LastContactAt != _lastContactAt)
         {
-            _heardAt = view.HeardAt;
+            _lastContactAt = view.LastContactAt;
 _failures = 0;
 _pausedUntil = default;
             _electingUntil = IsCleared(view, now) ? _electingUntil : default;
@@ -220,32 +220,32 @@ _pausedUntil = default;
 
     private TimeSpan DueAt(in NodeView view)
     {
-        if (IsCalled)
+        if (IsCampaignRequested)
         {
             // Wait for a pause in the leader's requests, because each one would end the poll as it starts.
-            return view.HeardAt + _turn ?? TimeSpan.Zero;
+            return view.LastContactAt + _slot ?? TimeSpan.Zero;
         }
 
         var since = IsLeaderGone(view) ? _gone!.Value.At : SilentSince(view) + timeout;
-        return since + (_turn * RankOf(self, LastLeader(view), view.Voters));
+        return since + (_slot * RankOf(self, LastLeader(view), view.Voters));
     }
 
     private Step BeginPreVote(TimeSpan dueAt, in NodeView view, TimeSpan now)
     {
         // When a whole cluster starts, the first voter need not wait for a leader that can't be there.
-        var isRollCall = now < dueAt && view.Voters[0] == self && view.HeardAt is null && _led is null;
-        if (now < dueAt && !(isRollCall && MayStand(view, now)))
+        var isRollCall = now < dueAt && view.Voters[0] == self && view.LastContactAt is null && _led is null;
+        if (now < dueAt && !(isRollCall && MayCampaign(view, now)))
         {
             return new Step.Wait(dueAt - now);
         }
 
-        var restsUntil = Max(_pausedUntil, _heldBackUntil);
-        if (now < restsUntil)
+        var pausedUntil = Max(_pausedUntil, _heldBackUntil);
+        if (now < pausedUntil)
         {
-            return new Step.Wait(restsUntil - now);
+            return new Step.Wait(pausedUntil - now);
         }
 
-        if (!MayStand(view, now))
+        if (!MayCampaign(view, now))
         {
             return new Step.Wait(timeout);
         }
@@ -256,11 +256,11 @@ _pausedUntil = default;
 
     private Step ContinuePreVote(Poll poll, in NodeView view, TimeSpan now)
     {
-        var isWon = IsOutdated(poll, view) || !MayStand(view, now) ? false : poll.IsWon(now);
+        var isWon = IsOutdated(poll, view) || !MayCampaign(view, now) ? false : poll.IsWon(now);
         if (isWon is null)
         {
             // Forget the silent leader early, so that voters that hang do not keep client requests going to it.
-            var forgetAt = poll.Deadline - (timeout * 2) + _turn;
+            var forgetAt = poll.Deadline - (timeout * 2) + _slot;
             if (view.KnowsLeader)
             {
                 return now < forgetAt ? new Step.Wait(forgetAt - now) : new Step.ForgetLeader();
@@ -271,7 +271,7 @@ _pausedUntil = default;
 
         if (isWon.Value)
         {
-            Clear(VoteKind.Vote, view, now);
+            GrantClearance(VoteKind.Vote, view, now);
             return new Step.Stand(poll);
         }
 
@@ -307,9 +307,9 @@ _electingUntil = now + timeout;
         return new Step.Count(poll.Request.Term, poll.Votes);
     }
 
-    private void Clear(VoteKind kind, in NodeView view, TimeSpan now)
+    private void GrantClearance(VoteKind kind, in NodeView view, TimeSpan now)
     {
-        _clearance = new Clearance(view.Term, kind, view.HeardAt, now + timeout);
+        _clearance = new Clearance(view.Term, kind, view.LastContactAt, now + timeout);
         _poll = null;
 _electingUntil = now + (timeout * 2);
     }
@@ -322,29 +322,29 @@ _electingUntil = default;
         {
             _pausedUntil = now + _betweenRollCalls;
         }
-        else if (poll.HeardAt == view.HeardAt)
+        else if (poll.LastContactAt == view.LastContactAt)
         {
             // Back off exponentially, because frequent polls gain nothing. The random factor separates two candidates
             // that split the votes.
-            var first = _turn * (1 + RankOf(self, LastLeader(view), view.Voters)) / 2;
+            var first = _slot * (1 + RankOf(self, LastLeader(view), view.Voters)) / 2;
             var pause = Backoff.Of(Math.Min(_failures++, 10), first, timeout);
-            _pausedUntil = now + (pause * (0.5 + chance()));
+            _pausedUntil = now + (pause * (0.5 + random()));
         }
     }
 
     private Poll NewPoll(PollKind kind, VoteRequest request, in NodeView view, TimeSpan now)
     {
         string[] others = [.. view.Voters.Where(voter => voter != self)];
-        var needsAll = NeedsAllToBegin && view.Disk == DiskState.New && kind is PollKind.RollCall or PollKind.PreVote;
+        var needsAll = NeedsAllToBootstrap && view.Disk == DiskState.New && kind is PollKind.RollCall or PollKind.PreVote;
         return new Poll(kind, request, self, others, needsAll ? view.Voters.Length : (view.Voters.Length / 2) + 1)
         {
-            HeardAt = view.HeardAt,
-            IsFounding = view.Disk == DiskState.New,
+            LastContactAt = view.LastContactAt,
+            IsBootstrap = view.Disk == DiskState.New,
             Deadline = now + (timeout * 2),
             WaitsForAllUntil = kind switch
             {
                 // An operator's request would time out during a long wait, and the connections are open by then.
-                PollKind.PreVote when view.Disk == DiskState.New && IsCalled => now + (_turn * 2),
+                PollKind.PreVote when view.Disk == DiskState.New && IsCampaignRequested => now + (_slot * 2),
 
                 // Give a voter that has the cluster's entries the time to say so, even if it is distant or slow.
                 PollKind.RollCall or PollKind.PreVote when view.Disk == DiskState.New => now + (timeout * 2),
@@ -354,27 +354,27 @@ _electingUntil = default;
         };
     }
 
-    private bool MayStand(in NodeView view, TimeSpan now)
+    private bool MayCampaign(in NodeView view, TimeSpan now)
     {
         // As a last resort a drained node campaigns, because it may be the only one with the newest entries.
-        if (Lack(view) is not null || (IsDrained && now - SilentSince(view) < timeout * TimeoutsOfLastResort))
+        if (Disqualification(view) is not null || (IsDrained && now - SilentSince(view) < timeout * TimeoutsOfLastResort))
         {
             return false;
         }
 
         // On an operator's request it polls anyway, so that the voters' responses show why it is not elected.
-        var own = new VoteRequest(VoteKind.Vote, view.Term + 1, view.LastIndex, view.LastTerm);
-        if (!IsCalled && view.Floor?.Admits(own) == false)
+        var request = new VoteRequest(VoteKind.Vote, view.Term + 1, view.LastIndex, view.LastTerm);
+        if (!IsCampaignRequested && view.Floor?.Admits(request) == false)
         {
             return false;
         }
 
         // A leader that was deposed by a failed election campaigns again, even in manual mode.
         var isDeposed = view.Term > _led?.Term && LastLeader(view) == self;
-        return mode == FailoverMode.Automatic || IsCalled || isDeposed;
+        return mode == FailoverMode.Automatic || IsCampaignRequested || isDeposed;
     }
 
-    private string? Lack(in NodeView view) => view.Disk switch
+    private string? Disqualification(in NodeView view) => view.Disk switch
     {
         _ when !view.Voters.Contains(self) => "has no vote",
         DiskState.Rebuilding => "is being rebuilt from the others",
@@ -382,15 +382,15 @@ _electingUntil = default;
         _ => null,
     };
 
-    private bool KnowsOfEntries(in NodeView view) => _knowsOfEntries || view.LastIndex > 0 || view.HeardAt is not null;
+    private bool KnowsOfEntries(in NodeView view) => _knowsOfEntries || view.LastIndex > 0 || view.LastContactAt is not null;
 
     private bool IsOutdated(Poll poll, in NodeView view) =>
-        poll.Request.Term != view.Term || poll.HeardAt != view.HeardAt || (IsCalled && poll.Kind == PollKind.RollCall);
+        poll.Request.Term != view.Term || poll.LastContactAt != view.LastContactAt || (IsCampaignRequested && poll.Kind == PollKind.RollCall);
 
     private static TimeSpan Min(TimeSpan one, TimeSpan other) => one < other ? one : other;
 
     private static TimeSpan Max(TimeSpan one, TimeSpan other) => one > other ? one : other;
 
     /// <summary>The permission to campaign once, in the term after <paramref name="Term"/>.</summary>
-    private sealed record Clearance(long Term, VoteKind Kind, TimeSpan? HeardAt, TimeSpan Until);
+    private sealed record Clearance(long Term, VoteKind Kind, TimeSpan? LastContactAt, TimeSpan Until);
 }

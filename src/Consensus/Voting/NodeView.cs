@@ -64,5 +64,5 @@ internal readonly record struct NodeView
     /// <summary>
     /// The time of its last contact with that leader, counted from the node's start; null if there was none.
     /// </summary>
-    public TimeSpan? HeardAt { get; init; }
+    public TimeSpan? LastContactAt { get; init; }
 }

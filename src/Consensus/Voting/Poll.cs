@@ -52,13 +52,13 @@ internal sealed class Poll(PollKind kind, VoteRequest request, string self, stri
     public int Majority => majority;
 
     /// <summary>The candidate's last leader contact when the poll started. Later contact ends the poll.</summary>
-    public TimeSpan? HeardAt { get; init; }
+    public TimeSpan? LastContactAt { get; init; }
 
     /// <summary>
     /// Whether the candidate has an empty folder and wants to bootstrap a cluster. A voter rejects that only if the
     /// cluster already exists, so one rejection ends the poll.
     /// </summary>
-    public bool IsFounding { get; init; }
+    public bool IsBootstrap { get; init; }
 
     /// <summary>Until then a majority is not enough while a response is missing.</summary>
     public TimeSpan WaitsForAllUntil { get; init; }
@@ -70,7 +70,7 @@ internal sealed class Poll(PollKind kind, VoteRequest request, string self, stri
     public string[] Votes => [self, .. _ballots.Where(one => one.Value == Ballot.Yes).Select(one => one.Key)];
 
     /// <summary>The other voters' responses, as text for operators.</summary>
-    public string Answers => string.Join(", ", _ballots.Select(one => $"{one.Key} {Describe(one.Value)}"));
+    public string Responses => string.Join(", ", _ballots.Select(one => $"{one.Key} {Describe(one.Value)}"));
 
     /// <summary>Records a voter's response.</summary>
     public void Add(string voter, Ballot ballot) => _ballots[voter] = ballot;
@@ -101,7 +101,7 @@ var missing = others.Length - _ballots.Count;
             return _ballots.Values.Any(ballot => ballot != Ballot.Yes);
         }
 
-        return IsFounding && _ballots.ContainsValue(Ballot.No);
+        return IsBootstrap && _ballots.ContainsValue(Ballot.No);
     }
 
     private static string Describe(Ballot ballot) => ballot switch

@@ -21,12 +21,12 @@ internal sealed class ApplyLoop(
     /// With more unapplied entries than this, the loop runs at normal priority. On a busy machine it would otherwise
     /// fall further and further behind.
     /// </summary>
-    private const int MostBehind = 16;
+    private const int MaxEntriesBehind = 16;
 
     /// <summary>
     /// The same limit in bytes. A caller that starts to wait while an entry is being applied must wait for its end.
     /// </summary>
-    private const int MostBytesBehind = 64 << 10;
+    private const int MaxBytesBehind = 64 << 10;
 
     private readonly Lock _gate = new();
 
@@ -36,7 +36,7 @@ internal sealed class ApplyLoop(
     // Guarded by the lock: which runner applies or is about to, and whether more was committed since it last checked.
     private volatile Runner _runner;
     private bool _hasMore;
-    private LowPriorityThread? _quiet;
+    private LowPriorityThread? _lowPriorityThread;
 
     private volatile bool _closed;
 
@@ -64,8 +64,8 @@ internal sealed class ApplyLoop(
     public Action<long>? TermApplied { private get; init; }
 
     private bool IsAwaited =>
-        progress.Committed - progress.Applied.Reached > MostBehind || progress.Applied.IsAwaited || revisions.IsAwaited || Leads()
-        || log.BytesFrom(progress.Applied.Reached + 1) > MostBytesBehind;
+        progress.Committed - progress.Applied.Reached > MaxEntriesBehind || progress.Applied.IsAwaited || revisions.IsAwaited || Leads()
+        || log.BytesFrom(progress.Applied.Reached + 1) > MaxBytesBehind;
 
     /// <summary>Called when the commit index rises.</summary>
     public void Wake()
@@ -78,7 +78,7 @@ internal sealed class ApplyLoop(
             _hasMore = true;
             if (_runner == Runner.Nobody || (_runner == Runner.Quiet && next == Runner.Pool))
             {
-                Begin(next);
+                StartRunner(next);
             }
         }
     }
@@ -93,7 +93,7 @@ internal sealed class ApplyLoop(
             if (_runner == Runner.Quiet)
             {
                 _hasMore = true;
-                Begin(Runner.Pool);
+                StartRunner(Runner.Pool);
             }
         }
     }
@@ -103,7 +103,7 @@ internal sealed class ApplyLoop(
         await progress.Applied.WaitAsync(progress.Committed, cancellation).ConfigureAwait(false);
 
     /// <summary>Waits until nothing is being applied, and blocks applying until the result is disposed.</summary>
-    public ValueTask<AsyncLock.Holder> PauseAsync() => _mutex.TakeAsync();
+    public ValueTask<AsyncLock.Holder> PauseAsync() => _mutex.AcquireAsync();
 
     /// <summary>Stops applying for good. The log and the rows may be closed when this returns.</summary>
     public async ValueTask CloseAsync()
@@ -111,10 +111,10 @@ internal sealed class ApplyLoop(
         lock (_gate)
         {
             _closed = true;
-            _quiet?.Dispose();
+            _lowPriorityThread?.Dispose();
         }
 
-        using (await _mutex.TakeAsync().ConfigureAwait(false))
+        using (await _mutex.AcquireAsync().ConfigureAwait(false))
         {
             // Any run that was in progress has ended.
         }
@@ -122,7 +122,7 @@ internal sealed class ApplyLoop(
 
     void IThreadPoolWorkItem.Execute() => Run(Runner.Pool);
 
-    private void Begin(Runner next)
+    private void StartRunner(Runner next)
     {
         _runner = next;
         if (next == Runner.Pool)
@@ -131,8 +131,8 @@ internal sealed class ApplyLoop(
         }
         else if (!_closed)
         {
-            _quiet ??= new LowPriorityThread("raft-apply", () => Run(Runner.Quiet));
-            _quiet.Wake();
+            _lowPriorityThread ??= new LowPriorityThread("raft-apply", () => Run(Runner.Quiet));
+            _lowPriorityThread.Wake();
         }
     }
 
@@ -142,7 +142,7 @@ internal sealed class ApplyLoop(
         {
             while (HasWork(runner))
             {
-                using (_mutex.Take())
+                using (_mutex.Acquire())
                 {
                     ApplyCommitted(runner);
                 }
@@ -196,10 +196,10 @@ internal sealed class ApplyLoop(
                     return;
                 }
 
-                var begun = time.GetTimestamp();
+                var started = time.GetTimestamp();
                 var isFirstWrite = entry.Kind == LogEntryKind.Command && machine.Applied.Time == 0;
                 var outcomes = machine.Apply(entry.Index, entry.Term, entry.Kind == LogEntryKind.Command ? entry.Payload : default);
-                measures.ApplyTook?.Invoke(time.GetElapsedTime(begun));
+                measures.ApplyTook?.Invoke(time.GetElapsedTime(started));
                 if (isFirstWrite)
                 {
                     FirstWrite?.Invoke(machine.Applied);
@@ -216,7 +216,7 @@ internal sealed class ApplyLoop(
                 TermApplied?.Invoke(entry.Term);
                 if (entry.Kind == LogEntryKind.Command)
                 {
-                    proposer.Applied(entry, outcomes, begun);
+                    proposer.Applied(entry, outcomes, started);
                 }
             }
         }

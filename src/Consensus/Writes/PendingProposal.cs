@@ -12,11 +12,11 @@ internal sealed class PendingProposal(ReadOnlyMemory<byte> transaction, Durabili
 
     public Durability Durability => durability;
 
-    /// <inheritdoc cref="EntryCost.WorstOf(ReadOnlySpan{byte})"/>
+    /// <inheritdoc cref="EntryCost.MaxCostOf(ReadOnlySpan{byte})"/>
     public long WorstCost { get; init; }
 
     /// <summary>Why it was left out of the next entry; null when it is not rejected.</summary>
-    public Proposal.NoRoom? Refusal { get; set; }
+    public Proposal.NoRoom? Rejection { get; set; }
 
     /// <summary>The batch it travels in; null while it waits.</summary>
     public Batch? Batch

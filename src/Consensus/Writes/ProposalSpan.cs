@@ -10,49 +10,49 @@ namespace RaftCluster.Node.Consensus.Writes;
 internal static class ProposalSpan
 {
     /// <summary>Proposes a transaction, and records its spans.</summary>
-    public static async ValueTask<Proposal> TellAsync(
-        Proposer proposer, ReadOnlyMemory<byte> transaction, Durability durability, TimeProvider time, bool held,
+    public static async ValueTask<Proposal> TraceAsync(
+        Proposer proposer, ReadOnlyMemory<byte> transaction, Durability durability, TimeProvider time, bool deferred,
         CancellationToken cancellation)
     {
         using var span = NodeTrace.Begin(Spans.Propose);
         PendingProposal? pending = null;
-        var answer = await proposer.ProposeAsync(transaction, durability, taken => pending = taken, cancellation, held).ConfigureAwait(false);
+        var response = await proposer.ProposeAsync(transaction, durability, queued => pending = queued, cancellation, deferred).ConfigureAwait(false);
         if (span is not { IsAllDataRequested: true })
         {
-            return answer;
+            return response;
         }
 
-        _ = span.SetTag(SpanAttributes.TransactionBytes, transaction.Length).SetTag(SpanAttributes.Result, Word(answer));
+        _ = span.SetTag(SpanAttributes.TransactionBytes, transaction.Length).SetTag(SpanAttributes.Result, Word(response));
         if (pending?.Batch is { } batch)
         {
             _ = span.SetTag(SpanAttributes.BatchTransactions, batch.Proposals.Length);
-            if (answer is Proposal.Done && batch.AppliedBy > 0)
+            if (response is Proposal.Done && batch.AppliedBy > 0)
             {
-                NodeTrace.Tell(Spans.Commit, span, batch.ProposedAt, batch.AppliedFrom, time);
-                NodeTrace.Tell(Spans.Apply, span, batch.AppliedFrom, batch.AppliedBy, time);
+                NodeTrace.RecordFinished(Spans.Commit, span, batch.ProposedAt, batch.AppliedFrom, time);
+                NodeTrace.RecordFinished(Spans.Apply, span, batch.AppliedFrom, batch.AppliedBy, time);
             }
         }
 
-        switch (answer)
+        switch (response)
         {
             case Proposal.Done done:
-                TellPlace(span, done.Index, done.Term);
+                TagPosition(span, done.Index, done.Term);
                 break;
             case Proposal.Accepted accepted:
-                TellPlace(span, accepted.Index, accepted.Term);
+                TagPosition(span, accepted.Index, accepted.Term);
                 break;
             default:
-                _ = span.SetTag(SpanAttributes.ErrorType, Word(answer)).SetStatus(ActivityStatusCode.Error);
+                _ = span.SetTag(SpanAttributes.ErrorType, Word(response)).SetStatus(ActivityStatusCode.Error);
                 break;
         }
 
-        return answer;
+        return response;
     }
 
-    private static void TellPlace(Activity span, long index, long term) =>
+    private static void TagPosition(Activity span, long index, long term) =>
         _ = span.SetTag(SpanAttributes.Index, index).SetTag(SpanAttributes.Term, term);
 
-    private static string Word(Proposal answer) => answer switch
+    private static string Word(Proposal response) => response switch
     {
         Proposal.Done => "done",
         Proposal.Accepted => "accepted",

@@ -9,16 +9,16 @@ internal sealed partial class Proposer
     /// <returns>
     /// The proposals that fit into the entry, which stay queued; null when no entry is to be made now.
     /// </returns>
-    private List<PendingProposal>? TakeSlot()
+    private List<PendingProposal>? TryAcquireSlot()
     {
         lock (_gate)
         {
-            if (_underWay >= options.MaximumBatchesUnderWay || _waiting.Count == 0)
+            if (_inFlight >= options.MaximumBatchesInFlight || _waiting.Count == 0)
             {
                 return null;
             }
 
-            _underWay++;
+            _inFlight++;
             var next = new List<PendingProposal>(_waiting.Count);
 var bytes = 0L;
             foreach (var proposal in _waiting)
@@ -41,12 +41,12 @@ var bytes = 0L;
     /// <returns>
     /// The batch of those that are not rejected; null when none is left, in which case the slot is released.
     /// </returns>
-    private Batch? TakeBatch(ReadOnlySpan<PendingProposal> judged)
+    private Batch? TakeBatch(ReadOnlySpan<PendingProposal> admitted)
     {
         lock (_gate)
         {
-            var taken = new List<PendingProposal>(judged.Length);
-            foreach (var proposal in judged)
+            var taken = new List<PendingProposal>(admitted.Length);
+            foreach (var proposal in admitted)
             {
                 if (!_waiting.TryPeek(out var first) || first != proposal)
                 {
@@ -54,9 +54,9 @@ var bytes = 0L;
                 }
 
                 _waitingBytes -= _waiting.Dequeue().Transaction.Length;
-                if (proposal.Refusal is { } refusal)
+                if (proposal.Rejection is { } rejection)
                 {
-                    proposal.TrySetResult(refusal);
+                    proposal.TrySetResult(rejection);
                 }
                 else
                 {
@@ -66,8 +66,8 @@ var bytes = 0L;
 
             if (taken.Count == 0)
             {
-                _underWay--;
-                TellDrained();
+                _inFlight--;
+                SignalIfDrained();
                 return null;
             }
 
@@ -89,7 +89,7 @@ var bytes = 0L;
         }
     }
 
-    private void GiveUp(PendingProposal pending)
+    private void Cancel(PendingProposal pending)
     {
         lock (_gate)
         {
@@ -100,7 +100,7 @@ var bytes = 0L;
 
             if (pending.Batch is null)
             {
-                Forget(pending);
+                RemoveFromQueue(pending);
                 return;
             }
         }
@@ -112,7 +112,7 @@ var bytes = 0L;
     }
 
     /// <summary>Removes a waiting proposal from the queue. It was certainly never proposed.</summary>
-    private void Forget(PendingProposal pending)
+    private void RemoveFromQueue(PendingProposal pending)
     {
         var before = _waiting.Count;
         for (var at = 0; at < before; at++)
@@ -126,6 +126,6 @@ var bytes = 0L;
 
         _waitingBytes -= pending.Transaction.Length;
         pending.TrySetResult(new Proposal.Overloaded());
-        TellDrained();
+        SignalIfDrained();
     }
 }

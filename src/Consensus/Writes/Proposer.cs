@@ -35,7 +35,7 @@ internal sealed partial class Proposer(
     private readonly ConcurrentDictionary<RequestId, Batch> _batches = new();
     private readonly Queue<PendingProposal> _waiting = new();
     private long _waitingBytes;
-    private int _underWay;
+    private int _inFlight;
     private long _appliedTerm;
     private volatile bool _paused;
     private TaskCompletionSource? _drained;
@@ -44,10 +44,10 @@ internal sealed partial class Proposer(
     private RequestId? _shared;
 #endif
 
-    private bool IsDrained => _underWay == 0 && _waiting.Count == 0;
+    private bool IsDrained => _inFlight == 0 && _waiting.Count == 0;
 
     /// <summary>Keeps entries within the free disk space; null when that is not monitored.</summary>
-    public EntryRoom? Room { get; set; }
+    public DiskAdmission? Admission { get; set; }
 
     /// <summary>Whether it rejects all proposals.</summary>
     public bool IsPaused => _paused;
@@ -66,23 +66,23 @@ internal sealed partial class Proposer(
 
     /// <summary>Proposes one transaction and awaits its response.</summary>
     public ValueTask<Proposal> ProposeAsync(
-        ReadOnlyMemory<byte> transaction, Durability durability, CancellationToken cancellation, bool held = false) =>
+        ReadOnlyMemory<byte> transaction, Durability durability, CancellationToken cancellation, bool deferred = false) =>
         NodeTrace.IsOn
-            ? ProposalSpan.TellAsync(this, transaction, durability, time, held, cancellation)
-            : ProposeAsync(transaction, durability, taken: null, cancellation, held);
+            ? ProposalSpan.TraceAsync(this, transaction, durability, time, deferred, cancellation)
+            : ProposeAsync(transaction, durability, onQueued: null, cancellation, deferred);
 
     /// <summary>Proposes one transaction and awaits its response.</summary>
     /// <param name="transaction">The transaction.</param>
     /// <param name="durability">When the response may be given.</param>
-    /// <param name="taken">Called with the proposal before it is queued; may be null.</param>
+    /// <param name="onQueued">Called with the proposal before it is queued; may be null.</param>
     /// <param name="cancellation">Cancels the wait.</param>
-    /// <param name="held">Whether it is deferred until the next call of <see cref="ProposeWaiting"/>.</param>
+    /// <param name="deferred">Whether it is deferred until the next call of <see cref="ProposeWaiting"/>.</param>
     internal async ValueTask<Proposal> ProposeAsync(
-        ReadOnlyMemory<byte> transaction, Durability durability, Action<PendingProposal>? taken, CancellationToken cancellation, bool held = false)
+        ReadOnlyMemory<byte> transaction, Durability durability, Action<PendingProposal>? onQueued, CancellationToken cancellation, bool deferred = false)
     {
         if (_paused || !raft.LeadsWithCommit)
         {
-            return Ended(new Proposal.NotLeader());
+            return Record(new Proposal.NotLeader());
         }
 
         // A format that every node can apply needs no check of the members.
@@ -90,61 +90,61 @@ internal sealed partial class Proposer(
         if (format > options.FirstStateVersion || versions.ChecksEveryWrite)
         {
             var allowing = versions.AllowAsync(format, cancellation);
-            held &= allowing.IsCompleted; // Otherwise the caller may have called ProposeWaiting already.
-            if (await allowing.ConfigureAwait(false) is { } refusal)
+            deferred &= allowing.IsCompleted; // Otherwise the caller may have called ProposeWaiting already.
+            if (await allowing.ConfigureAwait(false) is { } rejection)
             {
-                return Ended(refusal);
+                return Record(rejection);
             }
         }
 
         var pending = new PendingProposal(transaction, durability)
         {
-            WorstCost = Room is null ? 0 : EntryCost.WorstOf(transaction.Span),
+            WorstCost = Admission is null ? 0 : EntryCost.MaxCostOf(transaction.Span),
         };
-        taken?.Invoke(pending);
+        onQueued?.Invoke(pending);
         lock (_gate)
         {
             if (_paused)
             {
-                return Ended(new Proposal.NotLeader());
+                return Record(new Proposal.NotLeader());
             }
 
             if (_waitingBytes + transaction.Length > options.MaximumPendingBytes)
             {
-                return Ended(new Proposal.Overloaded());
+                return Record(new Proposal.Overloaded());
             }
 
             _waitingBytes += transaction.Length;
             _waiting.Enqueue(pending);
         }
 
-        if (!held)
+        if (!deferred)
         {
             ProposeWaiting();
         }
 
-        Proposal answer;
+        Proposal response;
         if (pending.Task.IsCompleted)
         {
-            answer = await pending.Task.ConfigureAwait(false);
+            response = await pending.Task.ConfigureAwait(false);
         }
         else
         {
             await using var registration = cancellation.UnsafeRegister(
-                static state => ((Waiter)state!).GiveUp(), new Waiter(this, pending)).ConfigureAwait(false);
-            answer = await pending.Task.ConfigureAwait(false);
+                static state => ((Waiter)state!).Cancel(), new Waiter(this, pending)).ConfigureAwait(false);
+            response = await pending.Task.ConfigureAwait(false);
         }
 
-        Ended(answer);
-        return durability == Durability.All && answer is Proposal.Done done
+        Record(response);
+        return durability == Durability.All && response is Proposal.Done done
             ? done with { OnEveryVoter = await matches.WaitAsync(done.Term, done.Index, cancellation).ConfigureAwait(false) }
-            : answer;
+            : response;
     }
 
-    private Proposal Ended(Proposal answer)
+    private Proposal Record(Proposal response)
     {
-        options.Measures.Ended(answer);
-        return answer;
+        options.Measures.RecordOutcome(response);
+        return response;
     }
 
     /// <summary>Rejects new proposals as if this node did not lead. Used during a hand-over.</summary>
@@ -177,8 +177,8 @@ internal sealed partial class Proposer(
     /// <summary>Completes the batch of an applied entry, if this node proposed it.</summary>
     /// <param name="entry">The entry.</param>
     /// <param name="outcomes">What each of its transactions did.</param>
-    /// <param name="begun">When its application began.</param>
-    public void Applied(in LogEntry entry, IReadOnlyList<Outcome> outcomes, long begun)
+    /// <param name="started">When its application began.</param>
+    public void Applied(in LogEntry entry, IReadOnlyList<Outcome> outcomes, long started)
     {
 #if CHAOS
         // A replaced entry's own index goes to the new leader's empty entry, which completes no batch.
@@ -205,7 +205,7 @@ internal sealed partial class Proposer(
             return;
         }
 
-        batch.AppliedFrom = begun;
+        batch.AppliedFrom = started;
         batch.AppliedBy = NodeTrace.IsOn ? time.GetTimestamp() : 0;
 
         // Send the next batch before waking this one's callers, because they may occupy this thread for a while.
@@ -221,11 +221,11 @@ internal sealed partial class Proposer(
     {
         try
         {
-            while (TakeSlot() is { } next)
+            while (TryAcquireSlot() is { } next)
             {
                 // Outside the lock, since it may read rows.
-                var judged = Room?.Judge(CollectionsMarshal.AsSpan(next), isApplied()) ?? next.Count;
-                if (TakeBatch(CollectionsMarshal.AsSpan(next)[..judged]) is { } batch)
+                var admitted = Admission?.Admit(CollectionsMarshal.AsSpan(next), isApplied()) ?? next.Count;
+                if (TakeBatch(CollectionsMarshal.AsSpan(next)[..admitted]) is { } batch)
                 {
                     BackgroundTasks.Forget("proposer", OnFailure.EndNode, ReplicateAsync(batch));
                 }
@@ -281,10 +281,10 @@ internal sealed partial class Proposer(
         var now = UnixTime.ToMicroseconds(time.GetUtcNow());
         var term = leaderTerm();
         var entry = new ProposedEntry(
-            term, EntryCodec.ComposeEntryUnder(versions.Current, batch.Id, now, transactions));
+            term, EntryCodec.ComposeEntryForVersion(versions.Current, batch.Id, now, transactions));
         batch.Term = term;
         _batches[batch.Id] = batch;
-        var begun = batch.ProposedAt = time.GetTimestamp();
+        var started = batch.ProposedAt = time.GetTimestamp();
         try
         {
             var replication = raft.ReplicateAsync(entry, CancellationToken.None);
@@ -297,7 +297,7 @@ internal sealed partial class Proposer(
             }
 
             await replication.ConfigureAwait(false);
-            options.Measures.CommitTook?.Invoke(time.GetElapsedTime(begun));
+            options.Measures.CommitTook?.Invoke(time.GetElapsedTime(started));
         }
         catch (Exception lost) when (lost is NotLeaderException or OperationCanceledException or ObjectDisposedException)
         {
@@ -357,15 +357,15 @@ internal sealed partial class Proposer(
         {
             lock (_gate)
             {
-                _underWay--;
-                TellDrained();
+                _inFlight--;
+                SignalIfDrained();
             }
 
             ProposeWaiting();
         }
     }
 
-    private void TellDrained()
+    private void SignalIfDrained()
     {
         if (_drained is { } drained && IsDrained)
         {
@@ -376,6 +376,6 @@ internal sealed partial class Proposer(
 
     private sealed record Waiter(Proposer Proposer, PendingProposal Pending)
     {
-        public void GiveUp() => Proposer.GiveUp(Pending);
+        public void Cancel() => Proposer.Cancel(Pending);
     }
 }

@@ -10,11 +10,11 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// </summary>
 internal sealed class StateComparison(Func<AppliedPosition> applied, ConsensusMeasures measures, Action<int, string> stop)
 {
-    private const int Remembered = 4096;
+    private const int HistoryLength = 4096;
 
     private readonly Lock _gate = new();
-    private readonly StateAt[] _states = new StateAt[Remembered];
-    private (string Leader, StateAt State) _claim = ("", default);
+    private readonly StateAt[] _states = new StateAt[HistoryLength];
+    private (string Leader, StateAt State) _pendingCheck = ("", default);
 
     /// <summary>This node's current state, which it sends to the others when it leads.</summary>
     public StateAt Now => applied() is { Index: > 0 } position ? new StateAt(position.Index, position.StateHash) : default;
@@ -23,14 +23,14 @@ internal sealed class StateComparison(Func<AppliedPosition> applied, ConsensusMe
     /// The state after the newest entry whose index is a multiple of <see cref="ConsensusFigures.StateCheckEvery"/>, so
     /// that all nodes report the same entry. Empty when this node has not applied that entry since its start.
     /// </summary>
-    public StateAt Told
+    public StateAt Checkpoint
     {
         get
         {
             var index = applied().Index / ConsensusFigures.StateCheckEvery * ConsensusFigures.StateCheckEvery;
             lock (_gate)
             {
-                var state = _states[index % Remembered];
+                var state = _states[index % HistoryLength];
                 return state.Index == index ? state : default;
             }
         }
@@ -42,16 +42,16 @@ internal sealed class StateComparison(Func<AppliedPosition> applied, ConsensusMe
         lock (_gate)
         {
             var mine = new StateAt(position.Index, position.StateHash);
-            _states[position.Index % Remembered] = mine;
-            if (_claim.State.Index == position.Index)
+            _states[position.Index % HistoryLength] = mine;
+            if (_pendingCheck.State.Index == position.Index)
             {
-                Compare(_claim.Leader, _claim.State, mine);
+                Compare(_pendingCheck.Leader, _pendingCheck.State, mine);
             }
         }
     }
 
     /// <summary>Checks the state that a leader has sent.</summary>
-    public void Claimed(string leader, in StateAt theirs)
+    public void CheckLeaderState(string leader, in StateAt theirs)
     {
         if (theirs.Index == 0)
         {
@@ -60,16 +60,16 @@ internal sealed class StateComparison(Func<AppliedPosition> applied, ConsensusMe
 
         lock (_gate)
         {
-            var mine = _states[theirs.Index % Remembered];
+            var mine = _states[theirs.Index % HistoryLength];
             mine = mine.Index == theirs.Index ? mine : Now; // The position at startup, or after a snapshot.
             if (mine.Index == theirs.Index)
             {
                 Compare(leader, theirs, mine);
             }
-            else if (theirs.Index > applied().Index && applied().Index >= _claim.State.Index)
+            else if (theirs.Index > applied().Index && applied().Index >= _pendingCheck.State.Index)
             {
                 // Compare it when this node reaches that entry. Until then, later states from the leader are ignored.
-                _claim = (leader, theirs);
+                _pendingCheck = (leader, theirs);
             }
         }
     }

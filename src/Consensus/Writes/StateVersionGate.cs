@@ -27,7 +27,7 @@ internal sealed class StateVersionGate(
     /// <summary>The newest entry format that may be proposed.</summary>
     public int Current => options.StateVersionOf(configurations.Newest(log).Configuration);
 
-    /// <summary>Whether this node, once it leads, must call <see cref="BeginAsync"/> before its first write.</summary>
+    /// <summary>Whether this node, once it leads, must call <see cref="InitializeAsync"/> before its first write.</summary>
     public bool MayBeNew => _mayBeNew;
 
     /// <summary>Whether a write of any format must pass <see cref="AllowAsync"/>.</summary>
@@ -48,11 +48,11 @@ internal sealed class StateVersionGate(
     /// cluster is new, so that any later leader can finish this.
     /// </summary>
     /// <returns>False when this node does not lead, or the time is up.</returns>
-    public async ValueTask<bool> BeginAsync(CancellationToken cancellation)
+    public async ValueTask<bool> InitializeAsync(CancellationToken cancellation)
     {
         try
         {
-            using var turn = await _raising.TakeAsync(cancellation).ConfigureAwait(false);
+            using var permit = await _raising.AcquireAsync(cancellation).ConfigureAwait(false);
             if (_mayBeNew)
             {
                 // Only a leader that has committed an entry of its own knows all that was written.
@@ -75,9 +75,9 @@ internal sealed class StateVersionGate(
                 MaximumIfNew = options.BegunWith,
                 PrecedesWrites = await IsUnwrittenAsync(cancellation).ConfigureAwait(false),
             };
-            var answer = await Change(raise, cancellation).ConfigureAwait(false);
-            _mayBeNew &= answer is not MembershipAnswer.Done;
-            return answer is MembershipAnswer.Done or MembershipAnswer.Refused;
+            var response = await Change(raise, cancellation).ConfigureAwait(false);
+            _mayBeNew &= response is not MembershipAnswer.Done;
+            return response is MembershipAnswer.Done or MembershipAnswer.Refused;
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
         {
@@ -102,28 +102,28 @@ internal sealed class StateVersionGate(
             while (true)
             {
                 var newest = configurations.Newest(log);
-                if (options.StateVersionOf(newest.Configuration) is var may && version <= may)
+                if (options.StateVersionOf(newest.Configuration) is var allowed && version <= allowed)
                 {
                     return null;
                 }
 
-                MembershipAnswer answer;
-                using (await _raising.TakeAsync(cancellation).ConfigureAwait(false))
+                MembershipAnswer response;
+                using (await _raising.AcquireAsync(cancellation).ConfigureAwait(false))
                 {
-                    answer = await RaiseAsync(version, cancellation).ConfigureAwait(false);
+                    response = await RaiseAsync(version, cancellation).ConfigureAwait(false);
                 }
 
-                switch (answer)
+                switch (response)
                 {
                     case MembershipAnswer.Done:
                         break;
-                    case MembershipAnswer.Refused { Reason: MembershipRefusal.ChangeInProgress }:
+                    case MembershipAnswer.Refused { Reason: MembershipRejection.ChangeInProgress }:
                         // A change that is not in the log yet has no index to wait for, so also pause.
                         await progress.Applied.WaitAsync(newest.Index, cancellation).ConfigureAwait(false);
                         await Task.Delay(options.HeartbeatInterval / 4, time, cancellation).ConfigureAwait(false);
                         break;
                     case MembershipAnswer.Refused:
-                        return new Proposal.TooNew(version, may);
+                        return new Proposal.TooNew(version, allowed);
                     default:
                         return new Proposal.NotLeader();
                 }
@@ -152,13 +152,13 @@ internal sealed class StateVersionGate(
             return true;
         }
 
-        if (!await BeginAsync(cancellation).ConfigureAwait(false))
+        if (!await InitializeAsync(cancellation).ConfigureAwait(false))
         {
             return false;
         }
 
         // No write may overtake an origin that was drawn on the assumption that there is no write.
-        using var turn = await _raising.TakeAsync(cancellation).ConfigureAwait(false);
+        using var permit = await _raising.AcquireAsync(cancellation).ConfigureAwait(false);
         _hasAllowedWrite = true;
         return true;
     }

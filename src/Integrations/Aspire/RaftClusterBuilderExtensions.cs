@@ -34,9 +34,9 @@ public static class RaftClusterBuilderExtensions
         }
 
         var ports = port is { } first ? [.. Enumerable.Range(first, 2 * nodes)] : FreePorts.Find(2 * nodes);
-        var places = Enumerable.Range(0, nodes).Select(
+        var addresses = Enumerable.Range(0, nodes).Select(
             i => new Place($"n{i + 1}", ports[i], ports[nodes + i])).ToList();
-        var cluster = builder.AddResource(new RaftClusterResource(name, places.ConvertAll(place => place.Http)))
+        var cluster = builder.AddResource(new RaftClusterResource(name, addresses.ConvertAll(address => address.Http)))
             .WithInitialState(new()
             {
                 ResourceType = "RaftCluster",
@@ -50,7 +50,7 @@ public static class RaftClusterBuilderExtensions
         }
 
         _ = builder.Services.AddKeyedSingleton<TemporaryFolder>(name);
-        var started = places.ConvertAll(place => AddNode(cluster, place, places, dataFolder));
+        var started = addresses.ConvertAll(address => AddNode(cluster, address, addresses, dataFolder));
         return cluster.OnInitializeResource(async (resource, initializing, cancellationToken) =>
         {
             await Task.WhenAll(started.Select(
@@ -64,7 +64,7 @@ public static class RaftClusterBuilderExtensions
 
     /// <returns>The name of the node's resource.</returns>
     private static string AddNode(
-        IResourceBuilder<RaftClusterResource> cluster, Place place, List<Place> all, string? dataFolder)
+        IResourceBuilder<RaftClusterResource> cluster, Place address, List<Place> all, string? dataFolder)
     {
         var builder = cluster.ApplicationBuilder;
 var name = cluster.Resource.Name;
@@ -72,23 +72,23 @@ var command = NodeCommand.Find();
         string[] arguments =
         [
             .. command.Arguments,
-            "--node", place.Id,
-            "--http", place.Http,
-            "--peer", place.Peer,
+            "--node", address.Id,
+            "--http", address.Http,
+            "--peer", address.Peer,
             "--members", string.Join(',', all.Select(member => $"{member.Id}={member.Http}/{member.Peer}")),
         ];
-        return builder.AddExecutable($"{name}-{place.Id}", command.FileName, builder.AppHostDirectory, arguments)
+        return builder.AddExecutable($"{name}-{address.Id}", command.FileName, builder.AppHostDirectory, arguments)
             .WithArgs(context =>
             {
                 var folder = dataFolder
                     ?? context.ExecutionContext.Services.GetRequiredKeyedService<TemporaryFolder>(name).Path;
                 context.Args.Add(
-                    $"--data={Path.GetFullPath(Path.Combine(folder, place.Id), builder.AppHostDirectory)}");
+                    $"--data={Path.GetFullPath(Path.Combine(folder, address.Id), builder.AppHostDirectory)}");
             })
             // Nodes advertise their own addresses to clients, so they are not proxied.
-            .WithHttpEndpoint(place.HttpPort, place.HttpPort, isProxied: false)
+            .WithHttpEndpoint(address.HttpPort, address.HttpPort, isProxied: false)
             .WithEndpoint("http", endpoint => endpoint.TargetHost = "127.0.0.1")
-            .WithUrl($"{place.Http}/ui", "Console")
+            .WithUrl($"{address.Http}/ui", "Console")
             .WithHttpHealthCheck("/readyz")
             .WithParentRelationship(cluster.Resource)
             .Resource.Name;

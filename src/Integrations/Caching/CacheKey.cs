@@ -10,27 +10,27 @@ namespace RaftCluster.Extensions.Caching;
 /// </summary>
 internal readonly record struct CacheKey(string Instance, string Key)
 {
-    private const int Longest = 1024;
+    private const int MaxLength = 1024;
 
     /// <summary>
     /// The maximum length of an instance name in characters, which leaves space for a hash and a chunk's id.
     /// </summary>
-    private const int LongestInstance = 256;
+    private const int MaxInstanceLength = 256;
 
     /// <summary>The entry's row key: the key itself, or its hash if it is not a valid table key.</summary>
-    internal string Row => Key is not ['~', ..] && IsPlain(Whole) ? Whole : $"{Home}~key/{Hash(Whole)}";
+    internal string Row => Key is not ['~', ..] && IsPlain(FullKey) ? FullKey : $"{InstancePrefix}~key/{Hash(FullKey)}";
 
     /// <summary>The key prefix of the chunks of the entry's large values.</summary>
-    internal string Parts => $"{Home}~part/{Hash(Whole)}/";
+    internal string ChunkPrefix => $"{InstancePrefix}~part/{Hash(FullKey)}/";
 
-    private string Whole { get; } = Instance + Key;
+    private string FullKey { get; } = Instance + Key;
 
-    private string Home => Instance.Length <= LongestInstance && IsPlain(Instance) ? Instance : "";
+    private string InstancePrefix => Instance.Length <= MaxInstanceLength && IsPlain(Instance) ? Instance : "";
 
     private static bool IsPlain(string key) => key is [not '~', ..]
         && !key.AsSpan().ContainsAnyInRange('\0', '\u001f')
         && !key.AsSpan().ContainsAnyInRange('\ud800', '\udfff')
-        && Encoding.UTF8.GetByteCount(key) <= Longest;
+        && Encoding.UTF8.GetByteCount(key) <= MaxLength;
 
     /// <summary>
     /// Hashes the UTF-16 bytes, because UTF-8 would map all unpaired surrogates to the same character.

@@ -15,7 +15,7 @@ internal sealed record CacheRow(ReadOnlyMemory<byte> Value, long? Until, long? S
         try
         {
             var entry = row is null ? null : JsonSerializer.Deserialize(row.Value.Span, CacheJson.Default.CacheRow);
-            return entry is { Parts: >= 0 and <= LongValues.MostParts } ? entry : null;
+            return entry is { Parts: >= 0 and <= ChunkedValues.MaxChunks } ? entry : null;
         }
         catch (JsonException)
         {

@@ -19,27 +19,27 @@ internal sealed class CacheTable(RaftClusterClient client, string name, TimeSpan
 
     /// <returns>Null if another write during this call has replaced it.</returns>
     internal async Task<PutResult.Written?> PutAsync(
-        string key, CacheRow row, TimeSpan life, CancellationToken cancellationToken)
+        string key, CacheRow row, TimeSpan timeToLive, CancellationToken cancellationToken)
     {
         try
         {
-            return await WriteAsync(key, row, life, cancellationToken);
+            return await WriteAsync(key, row, timeToLive, cancellationToken);
         }
-        catch (OutcomeUnknownException repeated) when (IsOvertaken(repeated))
+        catch (OutcomeUnknownException repeated) when (IsSuperseded(repeated))
         {
             return null;
         }
     }
 
     /// <returns>The revision of the write whose expiry was moved; null if there is no row, or a newer one.</returns>
-    internal async Task<long?> TouchAsync(string key, TimeSpan life, CancellationToken cancellationToken)
+    internal async Task<long?> TouchAsync(string key, TimeSpan timeToLive, CancellationToken cancellationToken)
     {
         try
         {
-            var result = await OrNothingAsync(_rows.TouchAsync(key, life, _write, cancellationToken));
+            var result = await OrNothingAsync(_rows.TouchAsync(key, timeToLive, _write, cancellationToken));
             return (result as PutResult.Written)?.Revision;
         }
-        catch (OutcomeUnknownException repeated) when (IsOvertaken(repeated))
+        catch (OutcomeUnknownException repeated) when (IsSuperseded(repeated))
         {
             return null;
         }
@@ -53,7 +53,7 @@ internal sealed class CacheTable(RaftClusterClient client, string name, TimeSpan
             _ = await OrNothingAsync(_rows.DeleteAsync(key, _write, cancellationToken));
             return true;
         }
-        catch (OutcomeUnknownException repeated) when (IsOvertaken(repeated))
+        catch (OutcomeUnknownException repeated) when (IsSuperseded(repeated))
         {
             return false;
         }
@@ -66,14 +66,14 @@ internal sealed class CacheTable(RaftClusterClient client, string name, TimeSpan
     /// Whether a later write superseded this one. The row is then the same whether or not the first attempt was
     /// applied.
     /// </summary>
-    private static bool IsOvertaken(OutcomeUnknownException repeated) =>
+    private static bool IsSuperseded(OutcomeUnknownException repeated) =>
         repeated.Problem is { Code: "copies-timeout", Field: "Idempotency-Repeat" };
 
     private async Task<PutResult.Written> WriteAsync(
-        string key, CacheRow row, TimeSpan life, CancellationToken cancellationToken)
+        string key, CacheRow row, TimeSpan timeToLive, CancellationToken cancellationToken)
     {
         // Without a TTL the table's default applies, which lets an operator bound entries that would never expire.
-        var options = _write with { TimeToLive = life == Timeout.InfiniteTimeSpan ? null : life };
+        var options = _write with { TimeToLive = timeToLive == Timeout.InfiniteTimeSpan ? null : timeToLive };
         var json = row.ToJson();
         var result = await OrNothingAsync(_rows.PutAsync(key, json, options, cancellationToken));
         if (result is null)
@@ -96,11 +96,11 @@ var once = _write with { When = Precondition.Absent };
         {
             _ = await client.Tables.DefineAsync(name, table, once, cancellationToken);
         }
-        catch (RaftClusterException refused) when (refused.Problem is { Code: "forbidden" } problem)
+        catch (RaftClusterException rejected) when (rejected.Problem is { Code: "forbidden" } problem)
         {
             var detail = "the cache's table is missing, and this token may not make it: an operator runs "
                 + $"'raftctl table create {name} --leaderless'";
-            throw new RaftClusterException(problem with { Detail = detail }, refused.Endpoint);
+            throw new RaftClusterException(problem with { Detail = detail }, rejected.Endpoint);
         }
     }
 

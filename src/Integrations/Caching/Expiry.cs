@@ -7,8 +7,8 @@ namespace RaftCluster.Extensions.Caching;
 /// <param name="Sliding">The sliding expiration in milliseconds; null for none.</param>
 internal readonly record struct Expiry(long? Until, long? Sliding)
 {
-    private const long Shortest = 100;
-    private const long Longest = 365 * TimeSpan.MillisecondsPerDay;
+    private const long MinTtlMs = 100;
+    private const long MaxTtlMs = 365 * TimeSpan.MillisecondsPerDay;
 
     internal static Expiry Of(DistributedCacheEntryOptions options, DateTimeOffset now)
     {
@@ -29,22 +29,22 @@ internal readonly record struct Expiry(long? Until, long? Sliding)
 
     /// <summary>Whether an access must extend the expiry of a row with this much time left.</summary>
     internal bool MustSlide(TimeSpan? left, long now) => Sliding is { } sliding && left is { } time
-        && time.TotalMilliseconds < Math.Min(sliding, (Until ?? long.MaxValue) - now - Spare(sliding));
+        && time.TotalMilliseconds < Math.Min(sliding, (Until ?? long.MaxValue) - now - Slack(sliding));
 
     /// <summary>Returns the TTL for the entry's row, within the range that a node accepts.</summary>
     /// <param name="now">The time.</param>
-    /// <param name="longer">Milliseconds to add.</param>
-    internal TimeSpan TimeToLive(long now, long longer = 0)
+    /// <param name="extraMs">Milliseconds to add.</param>
+    internal TimeSpan TimeToLive(long now, long extraMs = 0)
     {
-        var idle = Sliding is { } sliding ? sliding + Spare(sliding) : long.MaxValue;
+        var idle = Sliding is { } sliding ? sliding + Slack(sliding) : long.MaxValue;
         var time = Math.Min(idle, (Until ?? long.MaxValue) - now);
-        return time > Longest - longer
+        return time > MaxTtlMs - extraMs
             ? Timeout.InfiniteTimeSpan
-            : TimeSpan.FromMilliseconds(Math.Max(time + longer, Shortest));
+            : TimeSpan.FromMilliseconds(Math.Max(time + extraMs, MinTtlMs));
     }
 
     /// <summary>A row lives a little longer than asked, so that most reads of a hot entry write nothing.</summary>
-    private static long Spare(long sliding) => Math.Min(sliding / 32, 1000);
+    private static long Slack(long sliding) => Math.Min(sliding / 32, 1000);
 
     private static long? Milliseconds(TimeSpan? time) =>
         time is { } stated ? (long)Math.Ceiling(stated.TotalMilliseconds) : null;

@@ -13,10 +13,10 @@ namespace RaftCluster.Extensions.Caching;
 public sealed class RaftClusterCache : IBufferDistributedCache
 {
     /// <summary>The maximum size of a value, in bytes: 32 MiB.</summary>
-    public const int MaximumValueLength = LongValues.PartLength * LongValues.MostParts;
+    public const int MaximumValueLength = ChunkedValues.ChunkLength * ChunkedValues.MaxChunks;
 
     private readonly CacheTable _table;
-    private readonly LongValues _longValues;
+    private readonly ChunkedValues _chunkedValues;
     private readonly ShortEntries _short = new();
     private readonly string? _instance;
     private readonly TimeProvider _time;
@@ -31,13 +31,13 @@ public sealed class RaftClusterCache : IBufferDistributedCache
     {
         ArgumentNullException.ThrowIfNull(client);
         var stated = options?.Value ?? new RaftClusterCacheOptions();
-        if (new CacheOptionsValidation().Validate(null, stated).Failures is { } faults)
+        if (new CacheOptionsValidation().Validate(null, stated).Failures is { } errors)
         {
-            throw new OptionsValidationException(Options.DefaultName, typeof(RaftClusterCacheOptions), faults);
+            throw new OptionsValidationException(Options.DefaultName, typeof(RaftClusterCacheOptions), errors);
         }
 
         _table = new CacheTable(client, stated.Table, stated.Timeout);
-        _longValues = new(_table);
+        _chunkedValues = new(_table);
 _instance = stated.InstanceName;
 _time = timeProvider ?? TimeProvider.System;
     }
@@ -50,21 +50,21 @@ _time = timeProvider ?? TimeProvider.System;
     /// <inheritdoc/>
     public async Task<byte[]?> GetAsync(string key, CancellationToken token = default)
     {
-        var place = KeyOf(key);
-        var found = await FindAsync(place, token).ConfigureAwait(false);
+        var cacheKey = KeyOf(key);
+        var found = await FindAsync(cacheKey, token).ConfigureAwait(false);
         while (found is var (row, entry))
         {
             var value = entry.Parts == 0
                 ? ArrayOf(entry.Value)
-                : await _longValues.ReadAsync(place, entry, token).ConfigureAwait(false);
+                : await _chunkedValues.ReadAsync(cacheKey, entry, token).ConfigureAwait(false);
             if (value is not null)
             {
-                await TrySlideAsync(place, row, entry, token).ConfigureAwait(false);
+                await TrySlideAsync(cacheKey, row, entry, token).ConfigureAwait(false);
                 return value;
             }
 
             // Another write may have replaced the entry and removed these parts.
-            found = await FindAsync(place, token).ConfigureAwait(false);
+            found = await FindAsync(cacheKey, token).ConfigureAwait(false);
             found = found?.Entry.Id == entry.Id ? null : found;
         }
 
@@ -100,37 +100,37 @@ _time = timeProvider ?? TimeProvider.System;
         string key, ReadOnlySequence<byte> value, DistributedCacheEntryOptions options,
         CancellationToken token = default)
     {
-        var place = KeyOf(key);
+        var cacheKey = KeyOf(key);
         ArgumentNullException.ThrowIfNull(options);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(value.Length, MaximumValueLength, nameof(value));
         var expiry = Expiry.Of(options, _time.GetUtcNow());
         var entry = new CacheRow(
             value.IsSingleSegment ? value.First : value.ToArray(), expiry.Until, expiry.Sliding, Id: null, Parts: 0);
-        var isLong = value.Length > LongValues.PartLength;
+        var isLong = value.Length > ChunkedValues.ChunkLength;
         if (isLong)
         {
-            entry = await _longValues.WriteAsync(place, entry, Now, token).ConfigureAwait(false);
+            entry = await _chunkedValues.WriteAsync(cacheKey, entry, Now, token).ConfigureAwait(false);
         }
 
         // Most keys never have a long value, and their writes are one request.
-        var mayHaveParts = isLong || _longValues.WasSeen(place);
+        var mayHaveParts = isLong || _chunkedValues.WasSeen(cacheKey);
         var replaced = mayHaveParts
-            ? CacheRow.Read(await _table.GetAsync(place.Row, token).ConfigureAwait(false))
+            ? CacheRow.Read(await _table.GetAsync(cacheKey.Row, token).ConfigureAwait(false))
             : null;
-        var written = await _table.PutAsync(place.Row, entry, expiry.TimeToLive(Now), token).ConfigureAwait(false);
+        var written = await _table.PutAsync(cacheKey.Row, entry, expiry.TimeToLive(Now), token).ConfigureAwait(false);
         if (mayHaveParts)
         {
-            await _longValues.RemoveUnusedAsync(place, entry, replaced, written?.Revision ?? 0, token)
+            await _chunkedValues.RemoveUnusedAsync(cacheKey, entry, replaced, written?.Revision ?? 0, token)
                 .ConfigureAwait(false);
         }
-        else if (written is not null && !_short.Explain(place, written))
+        else if (written is not null && !_short.ReplacedNoChunks(cacheKey, written))
         {
-            await _longValues.RemoveReplacedAsync(place, written.Revision, token).ConfigureAwait(false);
+            await _chunkedValues.RemoveReplacedAsync(cacheKey, written.Revision, token).ConfigureAwait(false);
         }
 
         if (!isLong && written is not null)
         {
-            _short.Add(place, written.Revision, written.Version);
+            _short.Add(cacheKey, written.Revision, written.Version);
         }
     }
 
@@ -140,10 +140,10 @@ _time = timeProvider ?? TimeProvider.System;
     /// <inheritdoc/>
     public async Task RefreshAsync(string key, CancellationToken token = default)
     {
-        var place = KeyOf(key);
-        if (await FindAsync(place, token).ConfigureAwait(false) is var (row, entry))
+        var cacheKey = KeyOf(key);
+        if (await FindAsync(cacheKey, token).ConfigureAwait(false) is var (row, entry))
         {
-            await SlideAsync(place, row, entry, token).ConfigureAwait(false);
+            await SlideAsync(cacheKey, row, entry, token).ConfigureAwait(false);
         }
     }
 
@@ -153,12 +153,12 @@ _time = timeProvider ?? TimeProvider.System;
     /// <inheritdoc/>
     public async Task RemoveAsync(string key, CancellationToken token = default)
     {
-        var place = KeyOf(key);
-        if (await _table.DeleteAsync(place.Row, token).ConfigureAwait(false))
+        var cacheKey = KeyOf(key);
+        if (await _table.DeleteAsync(cacheKey.Row, token).ConfigureAwait(false))
         {
             // Chunks may outlive their entry. A concurrent write that loses its chunks here is ordered before this
             // removal.
-            await _longValues.RemoveAllAsync(place, token).ConfigureAwait(false);
+            await _chunkedValues.RemoveAllAsync(cacheKey, token).ConfigureAwait(false);
         }
     }
 
@@ -201,7 +201,7 @@ _time = timeProvider ?? TimeProvider.System;
 
         while (true)
         {
-            await _longValues.TouchAsync(key, entry, Now, token).ConfigureAwait(false);
+            await _chunkedValues.TouchAsync(key, entry, Now, token).ConfigureAwait(false);
             var moved = await _table.TouchAsync(key.Row, entry.Expiry.TimeToLive(Now), token).ConfigureAwait(false);
             if (moved is null || moved == row.Revision)
             {

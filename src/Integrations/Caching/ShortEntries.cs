@@ -15,7 +15,7 @@ internal sealed class ShortEntries
         _slots[SlotOf(key.Row)] = new Known(key.Row, revision, version);
 
     /// <summary>Whether a write is known not to have replaced a chunked value.</summary>
-    internal bool Explain(CacheKey key, PutResult.Written written) => written.Version == 1
+    internal bool ReplacedNoChunks(CacheKey key, PutResult.Written written) => written.Version == 1
         || (_slots[SlotOf(key.Row)] is { } known && known.Key == key.Row && known.Version == written.Version - 1
             && known.Revision >= written.CreatedRevision);
 

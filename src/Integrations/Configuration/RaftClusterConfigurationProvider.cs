@@ -13,7 +13,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
 
     private readonly RaftClusterConfigurationSource _source;
     private readonly RaftClusterClient _client;
-    private readonly LocalCopy? _copy;
+    private readonly LocalReplica? _copy;
     private readonly Lock _gate = new();
     private CancellationTokenSource _following = new();
     private ConfigurationRows? _rows;
@@ -24,7 +24,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
     {
         _source = source;
         _client = new RaftClusterClient(source.Settings.ToOptions());
-        _copy = LocalCopy.Of(source, Report);
+        _copy = LocalReplica.Of(source, Report);
     }
 
     public override void Load()
@@ -66,14 +66,14 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
         {
             var (rows, next) = await ListAsync(stopped);
             CheckNotEmpty(rows);
-            _ = Take(rows, stopped);
+            _ = SetRows(rows, stopped);
             return next;
         }
-        catch (RaftClusterException away) when ((away is ClusterUnavailableException || away.Retryable)
+        catch (RaftClusterException unavailable) when ((unavailable is ClusterUnavailableException || unavailable.Retryable)
             && (HasValues(_rows) || _source.Optional))
         {
             var values = _rows is null ? "no values" : "the last known values";
-            Report(new IOException($"'{_source.Prefix}' has {values} until the cluster responds. {away.Message}", away));
+            Report(new IOException($"'{_source.Prefix}' has {values} until the cluster responds. {unavailable.Message}", unavailable));
             Data = (_rows ?? ConfigurationRows.None).Flatten();
             return null;
         }
@@ -199,7 +199,7 @@ var rows = ConfigurationRows.None;
     {
         try
         {
-            if (Take(rows, stopped))
+            if (SetRows(rows, stopped))
             {
                 OnReload();
             }
@@ -212,7 +212,7 @@ var rows = ConfigurationRows.None;
     }
 
     /// <returns>Whether any value has changed.</returns>
-    private bool Take(ConfigurationRows rows, CancellationToken stopped)
+    private bool SetRows(ConfigurationRows rows, CancellationToken stopped)
     {
         lock (_gate)
         {

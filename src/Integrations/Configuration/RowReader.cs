@@ -32,9 +32,9 @@ internal static class RowReader
     internal static Dictionary<string, string?> Read(string path, RowValue row)
     {
         var text = Text(row.Value);
-        var mustBeJson = path.Length == 0 || JsonLook.IsMeantAsJson(text)
+        var mustBeJson = path.Length == 0 || JsonHeuristics.IsMeantAsJson(text)
             || row.ContentType?.Contains("json", StringComparison.OrdinalIgnoreCase) == true;
-        if (mustBeJson || JsonLook.MayBeJson(text))
+        if (mustBeJson || JsonHeuristics.MayBeJson(text))
         {
             try
             {

@@ -3,13 +3,13 @@ using RaftCluster.Client;
 namespace Medallion.Threading.RaftCluster;
 
 /// <summary>Tries to acquire a lock within a timeout; returns null if it expires.</summary>
-internal delegate Task<LockHandle?> TryHold(TimeSpan timeout, CancellationToken cancellationToken);
+internal delegate Task<LockHandle?> TryAcquireLock(TimeSpan timeout, CancellationToken cancellationToken);
 
-/// <summary>Implements DistributedLock's four acquire methods on top of one <see cref="TryHold"/> delegate.</summary>
-internal sealed class Acquisition(string name, TryHold hold)
+/// <summary>Implements DistributedLock's four acquire methods on top of one <see cref="TryAcquireLock"/> delegate.</summary>
+internal sealed class Acquisition(string name, TryAcquireLock hold)
 {
     internal IDistributedSynchronizationHandle Acquire(TimeSpan? timeout, CancellationToken cancellationToken) =>
-        TryAcquire(timeout ?? Timeout.InfiniteTimeSpan, cancellationToken) ?? throw NotFree();
+        TryAcquire(timeout ?? Timeout.InfiniteTimeSpan, cancellationToken) ?? throw TimedOut();
 
     internal ValueTask<IDistributedSynchronizationHandle> AcquireAsync(
         TimeSpan? timeout, CancellationToken cancellationToken) =>
@@ -47,7 +47,7 @@ internal sealed class Acquisition(string name, TryHold hold)
 
     private async ValueTask<IDistributedSynchronizationHandle> OrTimeoutAsync(
         ValueTask<IDistributedSynchronizationHandle?> acquiring) =>
-        await acquiring.ConfigureAwait(false) ?? throw NotFree();
+        await acquiring.ConfigureAwait(false) ?? throw TimedOut();
 
-    private TimeoutException NotFree() => new($"'{name}' was not free in time.");
+    private TimeoutException TimedOut() => new($"'{name}' was not free in time.");
 }

@@ -16,9 +16,9 @@ public sealed class RaftClusterDistributedLock : IDistributedLock
     public RaftClusterDistributedLock(
         string name, RaftClusterClient client, RaftClusterLockOptions? options = null)
     {
-        var place = new LockPlace(name, client, options);
+        var namedLock = new NamedLock(name, client, options);
         Name = name;
-_lock = new Acquisition(name, place.TryAcquireAsync);
+_lock = new Acquisition(name, namedLock.TryAcquireAsync);
     }
 
     /// <inheritdoc/>

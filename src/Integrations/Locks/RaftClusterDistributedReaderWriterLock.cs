@@ -18,7 +18,7 @@ public sealed class RaftClusterDistributedReaderWriterLock : IDistributedReaderW
     public RaftClusterDistributedReaderWriterLock(
         string name, RaftClusterClient client, RaftClusterLockOptions? options = null)
     {
-        var queue = new TicketQueue(new LockPlace(name, client, options), "rw");
+        var queue = new TicketQueue(new NamedLock(name, client, options), "rw");
         Name = name;
         _read = new Acquisition(name, queue.Of("read", ahead => !ahead.Contains("write")));
         _write = new Acquisition(name, queue.Of("write", ahead => !ahead.Any()));

@@ -18,7 +18,7 @@ public sealed class RaftClusterDistributedSemaphore : IDistributedSemaphore
         string name, int maxCount, RaftClusterClient client, RaftClusterLockOptions? options = null)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(maxCount, 1);
-        var queue = new TicketQueue(new LockPlace(name, client, options), "semaphore");
+        var queue = new TicketQueue(new NamedLock(name, client, options), "semaphore");
         Name = name;
 MaxCount = maxCount;
         _ticket = new Acquisition(name, queue.Of("ticket", ahead => ahead.Count() < maxCount));

@@ -8,17 +8,17 @@ namespace Medallion.Threading.RaftCluster;
 /// unique name, which gives it a lease and a fence. Fences order the tickets, so a new ticket never gets ahead of an
 /// existing one. A ticket waits until the tickets ahead of it admit it.
 /// </summary>
-internal sealed class TicketQueue(LockPlace place, string kind)
+internal sealed class TicketQueue(NamedLock namedLock, string kind)
 {
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(250);
     private static readonly ReadOptions _fresh = new() { Consistency = Consistency.Linearizable };
 
-    private readonly string _prefix = $"{place.Name}~{kind}/";
+    private readonly string _prefix = $"{namedLock.Name}~{kind}/";
 
     /// <summary>Returns the acquire function for tickets of one role.</summary>
     /// <param name="role">The role, which other waiters see in the ticket's name.</param>
     /// <param name="admits">Decides from the roles of the tickets ahead whether this ticket holds the lock.</param>
-    internal TryHold Of(string role, Func<IEnumerable<string>, bool> admits) => (timeout, cancellationToken) =>
+    internal TryAcquireLock Of(string role, Func<IEnumerable<string>, bool> admits) => (timeout, cancellationToken) =>
         TryHoldAsync(role, ahead => admits(ahead.Select(RoleOf)), timeout, cancellationToken);
 
     private string RoleOf(string ticket) => ticket[_prefix.Length..].Split('/')[0];
@@ -38,7 +38,7 @@ internal sealed class TicketQueue(LockPlace place, string kind)
         do
         {
             var name = $"{_prefix}{role}/{Guid.NewGuid():N}";
-            var ticket = await place.Client.Locks.AcquireAsync(name, place.Options, cancellationToken);
+            var ticket = await namedLock.Client.Locks.AcquireAsync(name, namedLock.Options, cancellationToken);
             var isHeld = false;
             try
             {
@@ -106,7 +106,7 @@ internal sealed class TicketQueue(LockPlace place, string kind)
             Prefix = _prefix,
             Kinds = [ChangeKind.Delete],
         };
-        await foreach (var ended in place.Client.Follow(query).WithCancellation(waiting))
+        await foreach (var ended in namedLock.Client.Follow(query).WithCancellation(waiting))
         {
             if (ended.Changes.Any(change => change.Key == ticket.Name))
             {
@@ -131,7 +131,7 @@ internal sealed class TicketQueue(LockPlace place, string kind)
     }
 
     private ValueTask<HashSet<string>> ListAsync(long lastFence, CancellationToken cancellationToken) =>
-        place.Client.Locks.ListAsync(_prefix, _fresh, cancellationToken)
+        namedLock.Client.Locks.ListAsync(_prefix, _fresh, cancellationToken)
             .Where(other => other.Fence <= lastFence)
             .Select(other => other.Name)
             .ToHashSetAsync(cancellationToken: cancellationToken);

@@ -16,12 +16,12 @@ public sealed record NodeCommand(string FileName, IReadOnlyList<string> Argument
     public static NodeCommand Find(string? path = null)
     {
         var stated = path ?? Environment.GetEnvironmentVariable(Variable);
-        string[] places = string.IsNullOrEmpty(stated)
+        string[] candidates = string.IsNullOrEmpty(stated)
             ? [Path.Combine(AppContext.BaseDirectory, "raftcluster", Assembly),
                 Path.Combine(AppContext.BaseDirectory, Assembly)]
             : [Path.GetFullPath(stated)];
-        var found = places.FirstOrDefault(File.Exists) ?? throw new FileNotFoundException(
-            $"There is no node at {places[0]}. Refer to the package RaftCluster.Testing, or name a node in "
+        var found = candidates.FirstOrDefault(File.Exists) ?? throw new FileNotFoundException(
+            $"There is no node at {candidates[0]}. Refer to the package RaftCluster.Testing, or name a node in "
             + $"{Variable}.");
         return found.EndsWith(".dll", StringComparison.OrdinalIgnoreCase) ? new(Host(), [found]) : new(found, []);
     }

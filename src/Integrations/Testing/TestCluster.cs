@@ -8,11 +8,11 @@ namespace RaftCluster.Testing;
 /// </summary>
 public sealed class TestCluster : IAsyncDisposable
 {
-    private const int MostNodes = 9;
-    private const int MostTries = 3;
+    private const int MaxNodes = 9;
+    private const int MaxTries = 3;
     private const string PortTaken = "ended with code 4:";
 
-    private static readonly TimeSpan _question = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _healthTimeout = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
 
     private readonly TimeSpan _timeout;
@@ -24,25 +24,25 @@ public sealed class TestCluster : IAsyncDisposable
         var ports = options.FirstPort is { } first
             ? [.. Enumerable.Range(first, 2 * nodes)]
             : FreePorts.Find(2 * nodes);
-        var places = Enumerable.Range(0, nodes)
+        var addresses = Enumerable.Range(0, nodes)
             .Select(i => (Id: $"n{i + 1}", Http: $"http://127.0.0.1:{ports[i]}", Peer: $"127.0.0.1:{ports[nodes + i]}"))
             .ToList();
-        var members = string.Join(',', places.Select(place => $"{place.Id}={place.Http}/{place.Peer}"));
+        var members = string.Join(',', addresses.Select(address => $"{address.Id}={address.Http}/{address.Peer}"));
         _timeout = options.Timeout;
 _folder = Directory.CreateTempSubdirectory("raftcluster-");
-        Nodes = places.ConvertAll(place => new TestClusterNode(this, place.Id, new Uri(place.Http), command.FileName,
+        Nodes = addresses.ConvertAll(address => new TestClusterNode(this, address.Id, new Uri(address.Http), command.FileName,
         [
             .. command.Arguments,
-            "--node", place.Id,
-            "--data", Path.Combine(_folder.FullName, place.Id),
-            "--http", place.Http,
-            "--peer", place.Peer,
+            "--node", address.Id,
+            "--data", Path.Combine(_folder.FullName, address.Id),
+            "--http", address.Http,
+            "--peer", address.Peer,
             "--members", members,
             "--exit-with-parent",
             .. options.Arguments,
         ]));
         Endpoints = [.. Nodes.Select(node => node.Endpoint)];
-        ConnectionString = $"Endpoints={string.Join(',', places.Select(place => place.Http))}";
+        ConnectionString = $"Endpoints={string.Join(',', addresses.Select(address => address.Http))}";
         Client = CreateClient();
     }
 
@@ -68,7 +68,7 @@ _folder = Directory.CreateTempSubdirectory("raftcluster-");
         int nodes = 3, TestClusterOptions? options = null, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(nodes, 1);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(nodes, MostNodes);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(nodes, MaxNodes);
         options ??= new TestClusterOptions();
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(options.Timeout, TimeSpan.Zero);
         var command = NodeCommand.Find(options.NodePath);
@@ -84,7 +84,7 @@ _folder = Directory.CreateTempSubdirectory("raftcluster-");
             {
                 await cluster.DisposeAsync().ConfigureAwait(false);
                 // Another process may take a port between its choice and its use.
-                if (tries == MostTries || options.FirstPort is not null
+                if (tries == MaxTries || options.FirstPort is not null
                     || !failed.Message.Contains(PortTaken, StringComparison.Ordinal))
                 {
                     throw;
@@ -148,7 +148,7 @@ _folder = Directory.CreateTempSubdirectory("raftcluster-");
         $"{node.Id} is not ready",
         async () =>
         {
-            var health = await Client.GetHealthAsync(node.Endpoint, _question, cancellationToken).ConfigureAwait(false);
+            var health = await Client.GetHealthAsync(node.Endpoint, _healthTimeout, cancellationToken).ConfigureAwait(false);
             return health.Ready || !HasMajority ? node : null;
         },
         cancellationToken);
@@ -179,14 +179,14 @@ _folder = Directory.CreateTempSubdirectory("raftcluster-");
     }
 
     private async Task<TestClusterNode> UntilAsync(
-        string otherwise, Func<Task<TestClusterNode?>> ask, CancellationToken cancellationToken)
+        string timeoutMessage, Func<Task<TestClusterNode?>> poll, CancellationToken cancellationToken)
     {
         for (var started = Stopwatch.GetTimestamp(); Stopwatch.GetElapsedTime(started) < _timeout;)
         {
             ThrowIfDisposed();
             try
             {
-                if (await ask().ConfigureAwait(false) is { } node)
+                if (await poll().ConfigureAwait(false) is { } node)
                 {
                     return node;
                 }
@@ -201,6 +201,6 @@ _folder = Directory.CreateTempSubdirectory("raftcluster-");
         }
 
         var logs = Nodes.Select(node => $"{Environment.NewLine}{node.Id}:{Environment.NewLine}{node.Log}");
-        throw new TimeoutException($"{otherwise} after {_timeout}.{string.Concat(logs)}");
+        throw new TimeoutException($"{timeoutMessage} after {_timeout}.{string.Concat(logs)}");
     }
 }

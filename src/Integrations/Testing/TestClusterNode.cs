@@ -6,7 +6,7 @@ namespace RaftCluster.Testing;
 /// <summary>A node of a <see cref="TestCluster"/>: a process, which keeps its ports and data over restarts.</summary>
 public sealed class TestClusterNode
 {
-    private const int MostLines = 2000;
+    private const int MaxLines = 2000;
 
     private readonly TestCluster _cluster;
     private readonly ProcessStartInfo _start;
@@ -79,8 +79,8 @@ Endpoint = endpoint;
     internal void Start()
     {
         var process = new Process { StartInfo = _start };
-        process.OutputDataReceived += Note;
-        process.ErrorDataReceived += Note;
+        process.OutputDataReceived += RecordLine;
+        process.ErrorDataReceived += RecordLine;
         _ = process.Start();
         process.BeginOutputReadLine();
         process.BeginErrorReadLine();
@@ -99,12 +99,12 @@ Endpoint = endpoint;
 
     private static bool IsOption(string variable) => variable.StartsWith("RAFT_", StringComparison.OrdinalIgnoreCase);
 
-    private void Note(object sender, DataReceivedEventArgs line)
+    private void RecordLine(object sender, DataReceivedEventArgs line)
     {
         if (line.Data is { } text)
         {
             _log.Enqueue(text);
-            _ = _log.Count > MostLines && _log.TryDequeue(out _);
+            _ = _log.Count > MaxLines && _log.TryDequeue(out _);
         }
     }
 }

@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal class CallerOptions
 {
-    public const int LongestIdempotencyKey = 128;
+    public const int MaxIdempotencyKeyLength = 128;
 
     public ReadConsistency Consistency { get; set; }
 
@@ -38,7 +38,7 @@ internal class CallerOptions
     public string? IdempotencyKey { get; set; }
 
     /// <summary>Whether a write may be retried although its outcome is unknown.</summary>
-    public bool IsRepeatable => IdempotencyKey is not null;
+    public bool IsRetryable => IdempotencyKey is not null;
 
     /// <summary>The locks that a writer says it holds.</summary>
     public ImmutableArray<Fence> Fences { get; set; } = [];
@@ -47,7 +47,7 @@ internal class CallerOptions
     public bool NeverForward { get; set; }
 
     /// <summary>The options for the replicas of a table without a leader; null if none are specified.</summary>
-    public CopyOptions? Copies { get; set; }
+    public ReplicaOptions? Copies { get; set; }
 
     /// <summary>Which site should serve a row that has a home site; null if not specified.</summary>
     public SiteChoice? Site { get; set; }
@@ -58,10 +58,10 @@ internal class CallerOptions
     public SendingSite? From { get; set; }
 
     /// <summary>Whether the caller specifies the consistency. Otherwise the table's default may apply.</summary>
-    public virtual bool StatesConsistency => false;
+    public virtual bool SpecifiesConsistency => false;
 
     /// <summary>Whether the caller specifies the durability. Otherwise the table's default may apply.</summary>
-    public virtual bool StatesDurability => false;
+    public virtual bool SpecifiesDurability => false;
 
     /// <summary>The name of the conditional header that is specified; null for none.</summary>
     public string? Condition 
@@ -111,7 +111,7 @@ return Precondition.None;
 
     /// <summary>Validates an idempotency key. Returns an error message, or null if it is valid.</summary>
     public static string? CheckIdempotencyKey(string key) =>
-        key.Length is >= 1 and <= LongestIdempotencyKey && !key.AsSpan().ContainsAnyExceptInRange(' ', '~')
+        key.Length is >= 1 and <= MaxIdempotencyKeyLength && !key.AsSpan().ContainsAnyExceptInRange(' ', '~')
             ? null
-            : $"has 1 to {LongestIdempotencyKey} characters of ASCII, none of them a control character";
+            : $"has 1 to {MaxIdempotencyKeyLength} characters of ASCII, none of them a control character";
 }

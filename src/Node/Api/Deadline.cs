@@ -8,20 +8,20 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal readonly struct Deadline : IDisposable
 {
-    private const int Kept = 1024;
+    private const int MaxPooled = 1024;
 
     private static readonly ConcurrentQueue<CancellationTokenSource> _pool = new();
 
     private readonly CancellationTokenSource _source;
     private readonly TimeProvider _time;
-    private readonly long _begun;
+    private readonly long _startedAt;
     private readonly TimeSpan _wait;
 
     private Deadline(CancellationTokenSource source, TimeProvider time, TimeSpan wait) 
 {
 _source = source;
 _time = time;
-_begun = time.GetTimestamp();
+_startedAt = time.GetTimestamp();
 _wait = wait;
 }
 
@@ -48,26 +48,26 @@ _wait = wait;
     /// <summary>
     /// Makes the deadline expire when <paramref name="other"/> is cancelled. Dispose the result before the deadline.
     /// </summary>
-    public CancellationTokenRegistration EndWith(CancellationToken other) =>
+    public CancellationTokenRegistration ExpireWith(CancellationToken other) =>
         other.UnsafeRegister(static source => ((CancellationTokenSource)source!).Cancel(), _source);
 
     /// <summary>Whether the deadline has expired.</summary>
-    public bool IsOver => _source.IsCancellationRequested;
+    public bool IsExpired => _source.IsCancellationRequested;
 
     /// <summary>The remaining time; never negative.</summary>
-    public TimeSpan Left => _wait - _time.GetElapsedTime(_begun) is { Ticks: > 0 } left ? left : TimeSpan.Zero;
+    public TimeSpan Remaining => _wait - _time.GetElapsedTime(_startedAt) is { Ticks: > 0 } left ? left : TimeSpan.Zero;
 
     /// <summary>
-    /// The timeout for a request that is forwarded to the leader. It is shorter than <see cref="Left"/>, so that the
+    /// The timeout for a request that is forwarded to the leader. It is shorter than <see cref="Remaining"/>, so that the
     /// leader times out first: its response gives the outcome of a write, while this node could only say unknown. A
     /// long timeout is rounded down to tenths of a second, so that requests which arrived together can share a timer on
     /// the leader.
     /// </summary>
-    public TimeSpan LeftForLeader
+    public TimeSpan RemainingForLeader
     {
         get
         {
-            var ticks = Left.Ticks;
+            var ticks = Remaining.Ticks;
             ticks -= Math.Min(ticks / 5, TimeSpan.TicksPerSecond / 4);
             return TimeSpan.FromTicks(ticks < TimeSpan.TicksPerSecond ? ticks : ticks - (ticks % (TimeSpan.TicksPerSecond / 10)));
         }
@@ -77,7 +77,7 @@ _wait = wait;
     public void Dispose()
     {
         // Reuse only a source whose timer has certainly stopped, or it could cancel the next request.
-        if (ReferenceEquals(_time, TimeProvider.System) && _pool.Count < Kept && _source.TryReset())
+        if (ReferenceEquals(_time, TimeProvider.System) && _pool.Count < MaxPooled && _source.TryReset())
         {
             _pool.Enqueue(_source);
         }

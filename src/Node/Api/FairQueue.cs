@@ -32,7 +32,7 @@ internal sealed class FairQueue<TLane>(long capacity)
     /// <returns>False when the wait was cancelled first.</returns>
     public async ValueTask<bool> EnterAsync(TLane name, long cost, CancellationToken cancellation)
     {
-        LinkedListNode<Waiter> place;
+        LinkedListNode<Waiter> listNode;
         lock (_gate)
         {
             if (_lanes.Count == 0 && Fits(cost))
@@ -47,12 +47,12 @@ internal sealed class FairQueue<TLane>(long capacity)
             }
 
             lane.Start = Math.Max(lane.Start, _virtualTime);
-            place = lane.Waiters.AddLast(new Waiter(cost, ++_arrivals));
+            listNode = lane.Waiters.AddLast(new Waiter(cost, ++_arrivals));
             Admit();
         }
 
-        await using var registration = cancellation.Register(() => Cancel(place));
-        return await place.Value.Task;
+        await using var registration = cancellation.Register(() => Cancel(listNode));
+        return await listNode.Value.Task;
     }
 
     /// <summary>Waits for a permit, which the caller releases by disposing it.</summary>
@@ -74,14 +74,14 @@ internal sealed class FairQueue<TLane>(long capacity)
 
     private bool Fits(long cost) => _admitted == 0 || _admitted + cost <= capacity;
 
-    private void Cancel(LinkedListNode<Waiter> place)
+    private void Cancel(LinkedListNode<Waiter> listNode)
     {
         lock (_gate)
         {
-            if (place.List is { } waiters)
+            if (listNode.List is { } waiters)
             {
-                waiters.Remove(place);
-                place.Value.SetResult(false);
+                waiters.Remove(listNode);
+                listNode.Value.SetResult(false);
                 Admit();
             }
         }

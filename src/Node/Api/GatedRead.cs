@@ -15,18 +15,18 @@ internal abstract class GatedRead : RowsQuery, IAuthorizable
     public virtual ReadOnlyMemory<byte> Body => default;
 
     /// <summary>Responds from a view that was taken after the gate opened, and disposes the view.</summary>
-    public abstract ValueTask AnswerAsync(RequestContext request, IRowReader view);
+    public abstract ValueTask RespondAsync(RequestContext request, IRowReader view);
 }
 
 /// <summary>A read that builds its complete result from a view at once, without streaming.</summary>
 internal abstract class Lookup : GatedRead
 {
     /// <inheritdoc/>
-    public sealed override ValueTask AnswerAsync(RequestContext request, IRowReader view)
+    public sealed override ValueTask RespondAsync(RequestContext request, IRowReader view)
     {
         using (view)
         {
-            return CheckHistory(view) is { } compacted ? request.RefuseAsync(compacted) : request.AnswerAsync(Find(request, view, In(view)));
+            return CheckHistory(view) is { } compacted ? request.RejectAsync(compacted) : request.RespondAsync(Find(request, view, RevisionIn(view)));
         }
     }
 

@@ -57,5 +57,5 @@ internal static class HeaderNames
     /// <summary>
     /// Between nodes: a forwarded request was rejected because this node does not lead; nothing was done.
     /// </summary>
-    public const string ForwardRefused = "Raft-Forward-Refused";
+    public const string ForwardRejected = "Raft-Forward-Refused";
 }

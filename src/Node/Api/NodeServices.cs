@@ -52,7 +52,7 @@ internal class NodeServices
 
     public required ChangeHub Feeds { get; init; }
 
-    public required LeaseKeeper Leases { get; init; }
+    public required LeaseService Leases { get; init; }
 
     public required BackupSource Backups { get; init; }
 
@@ -84,24 +84,24 @@ internal class NodeServices
 
     public LeaseTimes LeaseTimes { get; } = new();
 
-    public MemoryForWrites MemoryForWrites { get; } = new();
+    public WriteMemoryLimits WriteMemoryLimits { get; } = new();
 
-    public WriteTurns WriteTurns { get; } = new();
+    public WriteThrottle WriteThrottle { get; } = new();
 
     /// <summary>
     /// A separate throttle for tables without a leader, whose writes must not wait behind those that need one.
     /// </summary>
-    public WriteTurns LeaderlessTurns { get; } = new() { MayWaitForReplicas = true };
+    public WriteThrottle LeaderlessThrottle { get; } = new() { MayWaitForReplicas = true };
 
     /// <summary>Metrics are collected for one request at a time, shared fairly between tokens.</summary>
-    public FairQueue<string> ScrapeTurns { get; } = new(capacity: 1);
+    public FairQueue<string> ScrapeQueue { get; } = new(capacity: 1);
 
     public LeaseScopes LeaseScopes { get; } = new();
 
     public Passwords Passwords { get; } = new();
 
     /// <summary>The links to other clusters; null before there are any.</summary>
-    public SiteKeeper? Sites { get; set; }
+    public SiteService? Sites { get; set; }
 
     public required TimeProvider Time { get; init; }
 

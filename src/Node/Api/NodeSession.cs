@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Api;
 internal sealed class NodeSession(NodeServices node)
 {
     /// <summary>After this time, a node that is cut off responds from its local rows.</summary>
-    private static readonly TimeSpan _catchUp = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _catchUpTimeout = TimeSpan.FromSeconds(1);
 
     /// <summary>The newest revision that this node acknowledged to a writer.</summary>
     private long _acknowledged;
@@ -36,18 +36,18 @@ internal sealed class NodeSession(NodeServices node)
         }
 
         // A read index brings the commit sooner than the next heartbeat does.
-        using var deadline = Deadline.Start(_catchUp, node.Time);
+        using var deadline = Deadline.Start(_catchUpTimeout, node.Time);
         _ = await node.Gate.ConfirmAsync(deadline.Token);
         _ = Interlocked.CompareExchange(ref _acknowledged, 0, acknowledged);
     }
 
     /// <summary>Waits until this node has every write that any node has acknowledged so far.</summary>
-    public ValueTask<Passage> ConfirmAsync(Deadline deadline) =>
-        node.Consensus.Leadership.IsRebuilding ? new(Passage.NotCaughtUp) : node.Gate.ConfirmAsync(deadline.Token);
+    public ValueTask<ReadGateResult> ConfirmAsync(Deadline deadline) =>
+        node.Consensus.Leadership.IsRebuilding ? new(ReadGateResult.NotCaughtUp) : node.Gate.ConfirmAsync(deadline.Token);
 
     /// <summary>Waits until this node has a revision; false when the wait was cancelled first.</summary>
     public async ValueTask<bool> WaitForAsync(long revision, CancellationToken cancellation) =>
-        await node.Gate.WaitForRevisionAsync(revision, cancellation) == Passage.Open;
+        await node.Gate.WaitForRevisionAsync(revision, cancellation) == ReadGateResult.Open;
 
     /// <summary>Takes a view of the local rows. Call one of the waiting methods first to make it fresh.</summary>
     public IRowReader Read() => node.Store.Read();
@@ -63,7 +63,7 @@ internal sealed class NodeSession(NodeServices node)
         }
 
         using var limit = Deadline.Start(left, node.Time);
-        using var end = limit.EndWith(deadline.Token);
+        using var end = limit.ExpireWith(deadline.Token);
         try
         {
             _ = await node.Consensus.WaitForLeaderAsync(limit.Token);
@@ -82,14 +82,14 @@ internal sealed class NodeSession(NodeServices node)
     /// <param name="request">The request.</param>
     /// <param name="id">The lease.</param>
     /// <param name="renews">Whether the lease is renewed first.</param>
-    public ValueTask TellLeaseAsync(RequestContext request, long id, bool renews) => LeaderPath.RunAsync(
+    public ValueTask ReportLeaseTimeAsync(RequestContext request, long id, bool renews) => LeaderPath.RunAsync(
         request,
         async (_, limit) =>
-            await (renews ? LeaseRequests.RenewAsync(node, id, limit) : node.Leases.LookAsync(id, limit)) switch
+            await (renews ? LeaseRequests.RenewAsync(node, id, limit) : node.Leases.GetAsync(id, limit)) switch
         {
             LeaseAnswer.NotLeader => null,
-            LeaseAnswer.Alive alive => new Result.LeaseKept(id, alive.Term, alive.Remaining),
-            LeaseAnswer.NoRoom full => LeaseRequests.Refuse(full),
+            LeaseAnswer.Alive alive => new Result.LeaseKept(id, alive.Ttl, alive.Remaining),
+            LeaseAnswer.NoRoom full => LeaseRequests.Reject(full),
             _ => new Result.Refused(LeaseChecks.Absent(id)),
         });
 }

@@ -6,8 +6,8 @@ namespace RaftCluster.Node.Api;
 internal static class Numbers
 {
     /// <returns>Null when it is no number, or out of bounds.</returns>
-    public static long? Read(string text, long least, long most) =>
-        long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number >= least && number <= most
+    public static long? Read(string text, long min, long max) =>
+        long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number >= min && number <= max
             ? number
             : null;
 }

@@ -7,8 +7,8 @@ namespace RaftCluster.Node.Api;
 
 /// <summary>The result of running a write on the leader: either a proposal or a rejection.</summary>
 /// <param name="Proposal">The result of the proposal; null if the write was rejected.</param>
-/// <param name="Refusal">Why the write was rejected; null if there is a proposal.</param>
-internal readonly record struct Decision(Proposal? Proposal, Problem? Refusal);
+/// <param name="Rejection">Why the write was rejected; null if there is a proposal.</param>
+internal readonly record struct Decision(Proposal? Proposal, Problem? Rejection);
 
 /// <summary>
 /// Proposes a write on the leader. It prepares the transaction from the local rows, checks memory and disk space, adds
@@ -21,7 +21,7 @@ internal static class Proposals
     /// A transaction that looks up an idempotency key. It requires a definition that no table ever has, so it does
     /// nothing and stores no outcome. If the key is known, it returns the stored outcome instead.
     /// </summary>
-    private static readonly byte[] _question = EntryCodec.EncodeTransaction(new Transaction(
+    private static readonly byte[] _keyProbe = EntryCodec.EncodeTransaction(new Transaction(
         [new TableRequirement(SystemTables.Tables, long.MaxValue)], [], [], []));
 
     /// <summary>Proposes a change.</summary>
@@ -29,12 +29,12 @@ internal static class Proposals
     /// <param name="change">The change to propose.</param>
     /// <param name="key">The idempotency key; null for none.</param>
     /// <param name="deadline">How long it may take.</param>
-    /// <param name="held">
-    /// Whether the proposal may be deferred until <see cref="IProposer.ProposeHeld"/> is called. This applies only if
+    /// <param name="deferred">
+    /// Whether the proposal may be deferred until <see cref="IProposer.ProposeDeferred"/> is called. This applies only if
     /// the method proposes before it first waits.
     /// </param>
     public static async ValueTask<Decision> DecideAsync(
-        RequestContext request, Change change, IdempotencyOptions? key, Deadline deadline, bool held = false)
+        RequestContext request, Change change, IdempotencyOptions? key, Deadline deadline, bool deferred = false)
     {
         var node = request.Node;
 var options = request.Options;
@@ -44,7 +44,7 @@ var options = request.Options;
             // A leader that catches up may learn only then that its cluster is a site.
             if (node.Sites is { IsNamed: false } sites)
             {
-                held = false;
+                deferred = false;
                 if (!await sites.WaitForNameAsync(deadline.Token))
                 {
                     return new Decision(new Proposal.NotLeader(), null);
@@ -52,31 +52,31 @@ var options = request.Options;
             }
 
             // Deferred items of a batch must keep their order, so they are examined without waiting.
-            var (plan, full, isLarge) = change.RemovesMany && !held
+            var (plan, full, isLarge) = change.RemovesMany && !deferred
                 ? await ExamineRemovalAsync(request, change, deadline)
-                : Examine(request, change, held);
-            if (full is null && plan.Refusal is { } refusal)
+                : Examine(request, change, deferred);
+            if (full is null && plan.Rejection is { } rejection)
             {
                 // The rejection may come from stale rows. Catch up once, and prepare again.
                 if (isCurrent)
                 {
-                    return new Decision(null, refusal);
+                    return new Decision(null, rejection);
                 }
 
-                if (await CatchUpAsync(request, key, deadline) is { } end)
+                if (await CatchUpAsync(request, key, deadline) is { } final)
                 {
-                    return end;
+                    return final;
                 }
 
                 isCurrent = true;
-held = false;
+deferred = false;
                 continue;
             }
 
             var transaction = plan.Transaction;
             if (!change.FreesHistory)
             {
-                full ??= RoomForWrites.Refuse(node, transaction.Span);
+                full ??= DiskSpaceChecks.Reject(node, transaction.Span);
             }
 
             if (full is not null)
@@ -86,18 +86,18 @@ held = false;
             }
 
             var proposal = isLarge
-                ? await node.MemoryForWrites.ProposeInTurnAsync(node, transaction, key, options, deadline.Token)
-                : await ProposeAsync(request, change, Frame(key, options, transaction), held, deadline);
-            if (proposal is Proposal.TooNew && change.TryOlder())
+                ? await node.WriteMemoryLimits.ProposeLargeRemovalAsync(node, transaction, key, options, deadline.Token)
+                : await ProposeAsync(request, change, Frame(key, options, transaction), deferred, deadline);
+            if (proposal is Proposal.TooNew && change.TryUseOlderFormat())
             {
-                held = false;
+                deferred = false;
                 continue;
             }
 
             if (proposal is Proposal.NoRoom && key is not null
-                && await CatchUpAsync(request, key, deadline) is { } kept)
+                && await CatchUpAsync(request, key, deadline) is { } stored)
             {
-                return kept;
+                return stored;
             }
 
             if (!IsTableChanged(proposal))
@@ -105,7 +105,7 @@ held = false;
                 return new Decision(proposal, null);
             }
 
-            if (deadline.IsOver)
+            if (deadline.IsExpired)
             {
                 return new Decision(null, new Problem(
                     ProblemCode.Conflict, "the table's definition kept changing; nothing was done")
@@ -113,13 +113,13 @@ held = false;
             }
 
             isCurrent = true;
-held = false;
+deferred = false;
         }
     }
 
     /// <summary>The key and limits with which a request's outcome is stored; null when it is not stored.</summary>
     public static IdempotencyOptions? KeyOf(RequestContext request, string key, Hash128 hash) =>
-        (request.Caller is { } caller ? caller.NameOutcome(key) : key) is { } name
+        (request.Caller is { } caller ? caller.OutcomeKeyFor(key) : key) is { } name
             ? new(name, hash, (long)request.Node.Options.IdempotencyKeep.TotalMilliseconds, request.Node.Options.IdempotencyKeys)
             : null;
 
@@ -137,30 +137,30 @@ held = false;
         var node = request.Node;
         if (key is not null)
         {
-            var asked = await node.Consensus.ProposeAsync(
-                EncodeFramed(key, [], _question), Durability.Quorum, deadline.Token);
-            return IsTableChanged(asked) ? null : new Decision(asked, null);
+            var probe = await node.Consensus.ProposeAsync(
+                EncodeFramed(key, [], _keyProbe), Durability.Quorum, deadline.Token);
+            return IsTableChanged(probe) ? null : new Decision(probe, null);
         }
 
-        if (await node.Gate.ConfirmAsync(deadline.Token) == Passage.Open)
+        if (await node.Gate.ConfirmAsync(deadline.Token) == ReadGateResult.Open)
         {
             return null;
         }
 
-        return deadline.IsOver
+        return deadline.IsExpired
             ? new Decision(null, new Problem(ProblemCode.NoLeader, "no leader could be confirmed in time; nothing was done") { Retryable = true })
             : new Decision(new Proposal.NotLeader(), null);
     }
 
     private static ValueTask<Examined> ExamineRemovalAsync(RequestContext request, Change change, Deadline deadline) =>
-        WorkForWrites.ExamineRemovalAsync(request, () => Examine(request, change, held: false), deadline);
+        WriteWorkLimits.ExamineRemovalAsync(request, () => Examine(request, change, deferred: false), deadline);
 
-    private static Examined Examine(RequestContext request, Change change, bool held)
+    private static Examined Examine(RequestContext request, Change change, bool deferred)
     {
         var node = request.Node;
-var memory = request.Node.MemoryForWrites;
-        var plan = request.RefusalUnlessKnown is { } elsewhere ? Plan.Refuse(elsewhere) : change.Prepare(request);
-        if (plan.Refusal is not null)
+var memory = request.Node.WriteMemoryLimits;
+        var plan = request.RejectionUnlessReplayed is { } pendingRejection ? Plan.Reject(pendingRejection) : change.Prepare(request);
+        if (plan.Rejection is not null)
         {
             return new Examined(plan, null, IsLarge: false);
         }
@@ -168,17 +168,17 @@ var memory = request.Node.MemoryForWrites;
         var transaction = plan.Transaction.Span;
         var full = change.FreesHistory
             ? null
-            : memory.Refuse(request, transaction, mayRemove: change.RemovesMany || change.PutsOnLease);
+            : memory.Reject(request, transaction, mayRemove: change.RemovesMany || change.PutsOnLease);
         return new Examined(
-            plan, full, full is null && !held && change.RemovesMany && memory.IsLarge(node.Store, transaction));
+            plan, full, full is null && !deferred && change.RemovesMany && memory.IsLarge(node.Store, transaction));
     }
 
     /// <summary>Items of a batch bypass the throttle, because the batch has already passed it as a whole.</summary>
     private static ValueTask<Proposal> ProposeAsync(
-        RequestContext request, Change change, ReadOnlyMemory<byte> framed, bool held, Deadline deadline) =>
+        RequestContext request, Change change, ReadOnlyMemory<byte> framed, bool deferred, Deadline deadline) =>
         change is BatchItem
-            ? request.Node.Consensus.ProposeAsync(framed, request.Options.Durability, deadline.Token, held)
-            : request.Node.WriteTurns.ProposeAsync(request, framed, deadline);
+            ? request.Node.Consensus.ProposeAsync(framed, request.Options.Durability, deadline.Token, deferred)
+            : request.Node.WriteThrottle.ProposeAsync(request, framed, deadline);
 
     private static bool IsTableChanged(Proposal proposal) =>
         proposal is Proposal.Done { Outcome: Outcome.Failed { Kind: FailureKind.TableChanged } };

@@ -11,7 +11,7 @@ internal static class ReadAdmission
 {
     /// <summary>Admits a read immediately if it has nothing to wait for.</summary>
     /// <returns>Whether it was admitted.</returns>
-    public static bool TryAtOnce(RequestContext request, RowsQuery read)
+    public static bool TryAdmitImmediately(RequestContext request, RowsQuery read)
     {
         var node = request.Node;
         if (request.Options.Consistency != ReadConsistency.Local || read.Revision is not null
@@ -20,29 +20,29 @@ internal static class ReadAdmission
             return false;
         }
 
-        node.Diagnosis.Metrics.Reads.Passed(ReadConsistency.Local);
-        node.Diagnosis.Metrics.Reads.Served(ReadConsistency.Local, node.Freshness.Staleness);
+        node.Diagnosis.Metrics.Reads.RecordPass(ReadConsistency.Local);
+        node.Diagnosis.Metrics.Reads.RecordStaleness(ReadConsistency.Local, node.Freshness.Staleness);
         return true;
     }
 
     /// <summary>Waits at the gate.</summary>
-    public static async ValueTask<Passage> OpenAsync(RequestContext request, RowsQuery read, TimeSpan wait)
+    public static async ValueTask<ReadGateResult> OpenAsync(RequestContext request, RowsQuery read, TimeSpan wait)
     {
         var node = request.Node;
 var options = request.Options;
         if (node.Consensus.Leadership.IsRebuilding)
         {
-            return Passage.NotCaughtUp;
+            return ReadGateResult.NotCaughtUp;
         }
 
         using var deadline = Deadline.Start(wait, node.Time);
-        using var ending = deadline.EndWith(node.Health.Ending);
+        using var ending = deadline.ExpireWith(node.Health.Ending);
         using var span = NodeTrace.Begin(Spans.ReadGate);
-        var begun = node.Time.GetTimestamp();
+        var started = node.Time.GetTimestamp();
         var passage = await node.Gate.OpenAsync(options.ReadFreshness, deadline.Token);
         // After a linearizable wait, a missing revision does not exist yet. Otherwise it may still be on its way to
         // this node.
-        if (passage == Passage.Open && read.Revision is { } revision
+        if (passage == ReadGateResult.Open && read.Revision is { } revision
             && options.Consistency != ReadConsistency.Linearizable)
         {
             passage = await node.Gate.WaitForRevisionAsync(revision, deadline.Token);
@@ -50,38 +50,38 @@ var options = request.Options;
 
         if (span is { IsAllDataRequested: true })
         {
-            _ = span.SetTag(SpanAttributes.Consistency, Word(options.Consistency)).SetTag(
-                SpanAttributes.Result, Word(passage));
+            _ = span.SetTag(SpanAttributes.Consistency, NameOf(options.Consistency)).SetTag(
+                SpanAttributes.Result, NameOf(passage));
         }
 
-        node.Diagnosis.Metrics.Reads.Asked(options.Consistency, passage, node.Time.GetElapsedTime(begun));
+        node.Diagnosis.Metrics.Reads.RecordGateCheck(options.Consistency, passage, node.Time.GetElapsedTime(started));
         return passage;
     }
 
     /// <summary>Admits a read for which the gate has opened.</summary>
     /// <returns>An error if the read requests a future revision; otherwise null.</returns>
-    public static Problem? Pass(RequestContext request, RowsQuery read)
+    public static Problem? Admit(RequestContext request, RowsQuery read)
     {
         var node = request.Node;
 var consistency = request.Options.Consistency;
         request.IsFresh = consistency == ReadConsistency.Linearizable;
-        node.Diagnosis.Metrics.Reads.Served(consistency, request.IsFresh ? null : node.Freshness.Staleness);
-        return read.Revision > node.Store.Applied.Revision ? NotYet(read) : null;
+        node.Diagnosis.Metrics.Reads.RecordStaleness(consistency, request.IsFresh ? null : node.Freshness.Staleness);
+        return read.Revision > node.Store.Applied.Revision ? FutureRevision(read) : null;
     }
 
     /// <summary>The error for a read whose gate did not open in time.</summary>
-    public static Problem Refusal(Passage passage, CallerOptions options) =>
-        passage == Passage.NoLeader && options.FallsBackToLeader
+    public static Problem Rejection(ReadGateResult passage, CallerOptions options) =>
+        passage == ReadGateResult.NoLeader && options.FallsBackToLeader
             ? new Problem(ProblemCode.NoLeader, "no leader could be confirmed in time") { Retryable = true }
             : new Problem(ProblemCode.NotCaughtUp, passage switch
             {
-                Passage.NoLeader => "no leader could be confirmed in time, so it is unknown how fresh this replica is",
+                ReadGateResult.NoLeader => "no leader could be confirmed in time, so it is unknown how fresh this replica is",
                 _ => "this replica did not become as fresh as requested in time",
             })
             { Retryable = true };
 
     /// <summary>The name of a consistency in the API.</summary>
-    public static string Word(ReadConsistency consistency) => consistency switch
+    public static string NameOf(ReadConsistency consistency) => consistency switch
     {
         ReadConsistency.Linearizable => "linearizable",
         ReadConsistency.Session => "session",
@@ -90,14 +90,14 @@ var consistency = request.Options.Consistency;
         _ => throw new InvariantException($"no text for {consistency}"),
     };
 
-    private static string Word(Passage passage) => passage switch
+    private static string NameOf(ReadGateResult passage) => passage switch
     {
-        Passage.Open => "open",
-        Passage.NotCaughtUp => "not-caught-up",
-        Passage.NoLeader => "no-leader",
+        ReadGateResult.Open => "open",
+        ReadGateResult.NotCaughtUp => "not-caught-up",
+        ReadGateResult.NoLeader => "no-leader",
         _ => throw new InvariantException($"no word for {passage}"),
     };
 
-    private static Problem NotYet(RowsQuery read) =>
+    private static Problem FutureRevision(RowsQuery read) =>
         Problem.Malformed(read.RevisionField, $"revision {read.Revision} has not happened yet");
 }

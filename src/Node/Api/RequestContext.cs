@@ -42,15 +42,15 @@ internal abstract class RequestContext
     /// <summary>
     /// Whether its token is still valid for it. A request that has waited checks this before it returns anything.
     /// </summary>
-    public virtual bool IsStillAdmitted => true;
+    public virtual bool IsStillAuthorized => true;
 
     /// <summary>Whether it was forwarded and no response came, so that it may have been applied.</summary>
-    public bool MayBeDone { get; set; }
+    public bool MayBeApplied { get; set; }
 
     /// <summary>
     /// An error that the write gets unless an outcome is stored under its idempotency key; null for none.
     /// </summary>
-    public Problem? RefusalUnlessKnown { get; set; }
+    public Problem? RejectionUnlessReplayed { get; set; }
 
     /// <summary>Whether the response is that of an earlier request with the same idempotency key.</summary>
     public bool IsReplayed { get; set; }
@@ -59,13 +59,13 @@ internal abstract class RequestContext
     /// Whether an earlier attempt of this same request stored the outcome under its idempotency key. For the caller
     /// that is not a replay.
     /// </summary>
-    public bool HasOwnOutcome { get; set; }
+    public bool HasOutcomeFromEarlierAttempt { get; set; }
 
     /// <summary>Whether the response's data was confirmed to be the newest, so that its staleness is zero.</summary>
     public bool IsFresh { get; set; }
 
     /// <summary>Whether this node must have applied the write before it relays the leader's response.</summary>
-    public bool AwaitsOwnWrite { get; set; }
+    public bool AwaitsLocalApply { get; set; }
 
     /// <summary>The node whose response was relayed; null for none.</summary>
     public string? ForwardedTo { get; set; }
@@ -74,10 +74,10 @@ internal abstract class RequestContext
     /// Whether the request is idempotent, so that it may be forwarded again although its outcome is unknown. Such a
     /// request ends when its client disconnects.
     /// </summary>
-    public bool IsRepeatable { get; set; }
+    public bool IsIdempotent { get; set; }
 
     /// <summary>Whether all of its changes have idempotency keys, so that a retry applies nothing twice.</summary>
-    public bool HasKeys { get; set; }
+    public bool HasIdempotencyKeys { get; set; }
 
     /// <summary>Whether the request may change something, so that its client must learn the outcome.</summary>
     public abstract bool MayChange { get; }
@@ -89,13 +89,13 @@ internal abstract class RequestContext
     /// Sends a result to the caller. Results are passed here instead of being returned, because awaiting one would cost
     /// each request another state machine. A result's resources stay valid until the returned task completes.
     /// </summary>
-    public abstract ValueTask AnswerAsync(Result result);
+    public abstract ValueTask RespondAsync(Result result);
 
     /// <summary>Starts a read that may take long, in its caller's lane.</summary>
     public Pace BeginRead(bool checksWrite = false) => new(Node.LongReads, new ReadLane(Caller?.Name, checksWrite));
 
     /// <summary>Sends an error to the caller.</summary>
-    public virtual ValueTask RefuseAsync(Problem problem) => AnswerAsync(new Result.Refused(problem));
+    public virtual ValueTask RejectAsync(Problem problem) => RespondAsync(new Result.Refused(problem));
 
     /// <summary>
     /// Forwards the request unchanged to another node, and relays that node's response to the caller.
@@ -111,5 +111,5 @@ internal abstract class RequestContext
     public Deadline StartDeadline() => Deadline.Start(Wait, Node.Time);
 
     /// <summary>Captures the time and the state version that a write through the log is built with.</summary>
-    public Moment TakeMoment() => new(Node.Consensus.Clock.GetUtcNow()) { StateVersion = Node.Consensus.StateVersion };
+    public Moment CaptureMoment() => new(Node.Consensus.Clock.GetUtcNow()) { StateVersion = Node.Consensus.StateVersion };
 }

@@ -23,14 +23,14 @@ internal abstract record Result
     public sealed record Accepted(long Index, long Term) : Result;
 
     /// <summary>
-    /// A row was written. <paramref name="WasThere"/> means that it replaced a row, even if its version is 1.
+    /// A row was written. <paramref name="Existed"/> means that it replaced a row, even if its version is 1.
     /// </summary>
-    public sealed record Written(long Revision, long Version, long Lease = 0, bool WasThere = false) : Result;
+    public sealed record Written(long Revision, long Version, long Lease = 0, bool Existed = false) : Result;
 
     /// <summary>
-    /// A table was defined. <paramref name="WasThere"/> means that it replaced a definition, even if its version is 1.
+    /// A table was defined. <paramref name="Existed"/> means that it replaced a definition, even if its version is 1.
     /// </summary>
-    public sealed record TableDefined(long Revision, long Version, bool WasThere, DefinitionNotes Notes) : Result;
+    public sealed record TableDefined(long Revision, long Version, bool Existed, DefinitionNotes Notes) : Result;
 
     /// <summary>A row was written under a key that the cluster made: digits or a UUID.</summary>
     public sealed record Inserted(string Table, string Key, long Revision, long Version, long Lease) : Result;
@@ -133,7 +133,7 @@ internal abstract record Result
     public sealed record CopyRemoved(RowOutcome.Removed Outcome) : Result;
 
     /// <summary>The first page of a range, read from the replicas.</summary>
-    public sealed record CopyRange(Table Table, RangeQuery Query, CopyScan Scan) : Result;
+    public sealed record CopyRange(Table Table, RangeQuery Query, ReplicaScan Scan) : Result;
 
     /// <summary>The state of each node's replica of a table, and the hints that wait for each node.</summary>
     public sealed record CopiesListed(string Table, IReadOnlyDictionary<string, int> Waiting, (string Node, CopyState? State)[] Items) : Result;

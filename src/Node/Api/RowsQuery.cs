@@ -12,19 +12,19 @@ internal class RowsQuery
     public string RevisionField { get; init; } = "rev";
 
     /// <summary>The revision to read at in this view.</summary>
-    public long In(IRowReader view) => Revision ?? view.Position.Revision;
+    public long RevisionIn(IRowReader view) => Revision ?? view.Position.Revision;
 
     /// <summary>The size of a table; null when reading at an earlier revision, for which no size is recorded.</summary>
     public TableSize? SizeIn(IRowReader view, string table) =>
-        In(view) == view.Position.Revision ? view.SizeOf(table) : null;
+        RevisionIn(view) == view.Position.Revision ? view.SizeOf(table) : null;
 
     /// <summary>Rejects a revision whose history was dropped.</summary>
     public Problem? CheckHistory(IRowReader view) =>
-        In(view) >= view.OldestRevision
+        RevisionIn(view) >= view.OldestRevision
             ? null
             : new Problem(
                 ProblemCode.Compacted,
-                $"revision {In(view)} was compacted; the oldest that can be read is {view.OldestRevision}",
+                $"revision {RevisionIn(view)} was compacted; the oldest that can be read is {view.OldestRevision}",
                 RevisionField)
             {
                 OldestRevision = view.OldestRevision,

@@ -19,13 +19,13 @@ internal abstract class Change
     /// The transaction, if it follows from the request alone, and the response from the request and the outcome. A
     /// follower can then forward just the transaction. Empty when the leader needs the request itself.
     /// </summary>
-    public virtual ReadOnlyMemory<byte> Ahead(RequestContext request) => default;
+    public virtual ReadOnlyMemory<byte> PrepareOnFollower(RequestContext request) => default;
 
     /// <summary>
     /// Called when some member can't apply the prepared entry. Returns true if the change switches to an older format;
     /// it is then prepared again.
     /// </summary>
-    public virtual bool TryOlder() => false;
+    public virtual bool TryUseOlderFormat() => false;
 
     /// <summary>Whether it may remove any number of rows, each of which uses disk space as history.</summary>
     public virtual bool RemovesMany => false;
@@ -63,16 +63,16 @@ internal abstract class Write : Change, IAuthorizable
     /// writes that are idempotent anyway, and whose earlier outcome says nothing about the present.
     /// </summary>
     /// <param name="first">The stored outcome.</param>
-    protected virtual bool IsTriedAnew(Outcome first) => false;
+    protected virtual bool IgnoresReplay(Outcome first) => false;
 
     /// <summary>
     /// Whether a decision is a replay to be ignored, so that the write must be proposed without its key.
     /// </summary>
-    public bool IsTriedAnew(Decision decision) =>
-        decision.Proposal is Proposal.Done { Outcome: Outcome.Replayed { First: var first } } && IsTriedAnew(first);
+    public bool IgnoresReplay(Decision decision) =>
+        decision.Proposal is Proposal.Done { Outcome: Outcome.Replayed { First: var first } } && IgnoresReplay(first);
 
     /// <summary>
-    /// Whether a follower can interpret the outcome of <see cref="Change.Ahead"/>. If not, the whole request is
+    /// Whether a follower can interpret the outcome of <see cref="Change.PrepareOnFollower"/>. If not, the whole request is
     /// forwarded to the leader.
     /// </summary>
     public virtual ValueTask<bool> CanConcludeAsync(RequestContext request, Outcome outcome, Deadline deadline) => new(true);
@@ -83,7 +83,7 @@ internal abstract class Write : Change, IAuthorizable
     /// outcome unknown.
     /// </summary>
     public static bool IsInDoubt(RequestContext request) =>
-        request.MayBeDone && request.Options.IsRepeatable && !request.IsRepeatable;
+        request.MayBeApplied && request.Options.IsRetryable && !request.IsIdempotent;
 
     /// <summary>
     /// Turns the leader's decision into a result. It also records in the request whether the result is fresh, and
@@ -93,18 +93,18 @@ internal abstract class Write : Change, IAuthorizable
     {
         if (IsInDoubt(request) && decision.Proposal is not (Proposal.Done or Proposal.Accepted))
         {
-            return new Result.Refused(Forwarding.TooLate(request));
+            return new Result.Refused(Forwarding.TimedOut(request));
         }
 
-        if (decision.Refusal is { } refusal)
+        if (decision.Rejection is { } rejection)
         {
             // The rejection is based on rows that were confirmed to be up to date.
-            request.IsFresh = refusal.Code != ProblemCode.NoLeader;
-            return new Result.Refused(refusal);
+            request.IsFresh = rejection.Code != ProblemCode.NoLeader;
+            return new Result.Refused(rejection);
         }
 
         request.IsFresh = decision.Proposal is Proposal.Done;
-        if (Refusals.OfProposal(decision.Proposal!, request.Options.IsRepeatable) is { } problem)
+        if (Rejections.OfProposal(decision.Proposal!, request.Options.IsRetryable) is { } problem)
         {
             return new Result.Refused(problem);
         }
@@ -117,11 +117,11 @@ internal abstract class Write : Change, IAuthorizable
         var outcome = ((Proposal.Done)decision.Proposal!).Outcome;
         if (outcome is Outcome.Replayed replayed)
         {
-            request.IsReplayed = !request.HasOwnOutcome;
+            request.IsReplayed = !request.HasOutcomeFromEarlierAttempt;
             outcome = replayed.First;
         }
 
-        return Refusals.Of(outcome, this, request.Options, request.Caller) is { } failed
+        return Rejections.Of(outcome, this, request.Options, request.Caller) is { } failed
             ? new Result.Refused(failed)
             : Conclude(request, outcome);
     }
@@ -133,7 +133,7 @@ internal abstract class Write : Change, IAuthorizable
     /// </summary>
     /// <param name="request">The request.</param>
     /// <param name="outcome">
-    /// An outcome of the prepared transaction, other than the failures that <see cref="Refusals"/> handles for all
+    /// An outcome of the prepared transaction, other than the failures that <see cref="Rejections"/> handles for all
     /// writes.
     /// </param>
     public abstract Result Conclude(RequestContext request, Outcome outcome);
@@ -141,14 +141,14 @@ internal abstract class Write : Change, IAuthorizable
 
 /// <summary>The result of preparing a write: a transaction to propose, or a rejection.</summary>
 /// <param name="Transaction">The encoded transaction; empty when there is a rejection.</param>
-/// <param name="Refusal">The rejection, based on this node's rows; null when there is a transaction.</param>
-internal readonly record struct Plan(ReadOnlyMemory<byte> Transaction, Problem? Refusal)
+/// <param name="Rejection">The rejection, based on this node's rows; null when there is a transaction.</param>
+internal readonly record struct Plan(ReadOnlyMemory<byte> Transaction, Problem? Rejection)
 {
     /// <summary>A plan that proposes a transaction.</summary>
     public static Plan Propose(ReadOnlyMemory<byte> transaction) => new(transaction, null);
 
     /// <summary>A plan that rejects the write.</summary>
-    public static Plan Refuse(Problem problem) => new(default, problem);
+    public static Plan Reject(Problem problem) => new(default, problem);
 }
 
 /// <summary>A write whose transaction does not depend on the current rows.</summary>

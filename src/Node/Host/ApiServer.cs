@@ -11,16 +11,16 @@ namespace RaftCluster.Node.Host;
 /// </summary>
 /// <param name="api">The services that requests use.</param>
 /// <param name="listener">The port; null in a simulation.</param>
-/// <param name="keeper">Keeps an idle node's staleness up to date.</param>
+/// <param name="freshness">Keeps an idle node's staleness up to date.</param>
 /// <param name="ending">Cancels the requests that are waiting.</param>
 internal sealed class ApiServer(
-    Http.HttpServices api, ApiListener? listener, FreshnessKeeper keeper, CancellationTokenSource ending) : IAsyncDisposable
+    Http.HttpServices api, ApiListener? listener, FreshnessRefresher freshness, CancellationTokenSource ending) : IAsyncDisposable
 {
     /// <summary>
     /// How long requests may continue once the node has stopped leading and accepting clients. A write takes only
     /// milliseconds.
     /// </summary>
-    private static readonly TimeSpan _longestRest = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan _gracePeriod = TimeSpan.FromMilliseconds(250);
 
     /// <summary>The services that its requests use.</summary>
     internal NodeServices Node => api;
@@ -44,14 +44,14 @@ internal sealed class ApiServer(
         }
 
         api.Feeds.Stop();
-        ending.CancelAfter(_longestRest);
+        ending.CancelAfter(_gracePeriod);
         await (listener?.StopAsync(cancellation) ?? Task.CompletedTask);
     }
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        await keeper.DisposeAsync();
+        await freshness.DisposeAsync();
         foreach (var feature in Enumerable.Reverse(api.Features))
         {
             await feature.StopAsync();

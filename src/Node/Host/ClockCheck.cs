@@ -12,10 +12,10 @@ namespace RaftCluster.Node.Host;
 /// </summary>
 internal static partial class ClockCheck
 {
-    private static readonly TimeSpan _untilClockIsLookedAt = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>The other nodes are queried once in this many polls.</summary>
-    private const int AskEach = 5;
+    private const int PollsPerSurvey = 5;
 
     /// <summary>
     /// Waits while the history is ahead of the clock, because a machine that has just booted sets its clock soon. If
@@ -29,22 +29,22 @@ internal static partial class ClockCheck
         var history = UnixTime.FromMicroseconds(applied.Time);
         try
         {
-            for (var looks = 0; history - time.GetUtcNow() > options.MaxClockSkew; looks++)
+            for (var polls = 0; history - time.GetUtcNow() > options.MaxClockSkew; polls++)
             {
                 if (options.AcceptHistoryTime
-                    || (looks % AskEach == 0 && await ClockSurvey.AgreesAsync(NodeHost.OptionsOf(options), members, time, stop.Token)))
+                    || (polls % PollsPerSurvey == 0 && await ClockSurvey.AgreesAsync(NodeHost.ConsensusOptionsOf(options), members, time, stop.Token)))
                 {
-                    LogHistoryAhead(log, options.Node, Show(history), Show(time.GetUtcNow()));
+                    LogHistoryAhead(log, options.Node, Format(history), Format(time.GetUtcNow()));
                     return true;
                 }
 
-                if (looks == 0)
+                if (polls == 0)
                 {
-                    LogWaitsForClock(log, options.Node, Show(time.GetUtcNow()), Show(history));
+                    LogWaitsForClock(log, options.Node, Format(time.GetUtcNow()), Format(history));
                 }
 
-                supervisor.Say($"waits for this machine's clock, which says {Show(time.GetUtcNow())}, to reach its history, {Show(history)}");
-                await Task.Delay(_untilClockIsLookedAt, time, stop.Token);
+                supervisor.SetStatus($"waits for this machine's clock, which says {Format(time.GetUtcNow())}, to reach its history, {Format(history)}");
+                await Task.Delay(_pollInterval, time, stop.Token);
             }
 
             return true;
@@ -55,7 +55,7 @@ internal static partial class ClockCheck
         }
     }
 
-    private static string Show(DateTimeOffset at) => at.ToString("u", System.Globalization.CultureInfo.InvariantCulture);
+    private static string Format(DateTimeOffset at) => at.ToString("u", System.Globalization.CultureInfo.InvariantCulture);
 
     [LoggerMessage(6, LogLevel.Warning, "node {Node} waits: this machine's clock says {Now}, and its history has come to {History}. Set the clock. "
         + "If it is right, a leader's clock was once ahead: start with --accept-history-time, and the node continues at once")]

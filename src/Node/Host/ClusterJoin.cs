@@ -13,7 +13,7 @@ namespace RaftCluster.Node.Host;
 internal static partial class ClusterJoin
 {
     private static readonly TimeSpan _firstPause = TimeSpan.FromMilliseconds(250);
-    private static readonly TimeSpan _longestPause = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _maxPause = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan _checkTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>Joins, retrying indefinitely, and then claims the data folder.</summary>
@@ -28,17 +28,17 @@ internal static partial class ClusterJoin
         NodeOptions options, DataFolder folder, TimeProvider time, ILogger log, CancellationToken stop)
     {
         using var client = new MembersClient(options.Security, static () => []);
-        using var waiting = new JoinWaiting(options, time);
-        for (var pause = _firstPause; ; pause = Backoff.Next(pause, _longestPause))
+        using var waiting = new JoinStatusServer(options, time);
+        for (var pause = _firstPause; ; pause = Backoff.Next(pause, _maxPause))
         {
             switch (await client.JoinAsync(options.Join!, options, stop))
             {
                 case MembersReply.Done { Members: var members }:
-                    return Settle(options, folder, members);
-                case MembersReply.Refused no:
-                    return new StartFault(ExitCode.JoinRefused, $"{options.Node} can't join: {no.Why}");
-                case MembersReply.NotNow { Why: var why } when why != waiting.Reason:
-                    await waiting.TellAsync(why);
+                    return StoreMembership(options, folder, members);
+                case MembersReply.Refused rejected:
+                    return new StartFault(ExitCode.JoinRejected, $"{options.Node} can't join: {rejected.Reason}");
+                case MembersReply.NotNow { Reason: var why } when why != waiting.Reason:
+                    await waiting.SetReasonAsync(why);
                     LogNotNow(log, options.Node, why);
                     break;
             }
@@ -60,18 +60,18 @@ internal static partial class ClusterJoin
         expiry.CancelAfter(_checkTimeout);
         // The --join address may be this node or be down, so query the other members too.
         var others = options.Members.Where(member => member.Id != options.Node).Select(member => member.Url).Prepend(options.Join!).Distinct();
-        var found = await Task.WhenAll(others.Select(async at =>
+        var found = await Task.WhenAll(others.Select(async url =>
         {
             try
             {
-                return await client.ListAsync(at, expiry.Token, "300ms") is MembersReply.Done or MembersReply.Refused { ByNode: true } ? at : null;
+                return await client.ListAsync(url, expiry.Token, "300ms") is MembersReply.Done or MembersReply.Refused { ByNode: true } ? url : null;
             }
             catch (OperationCanceledException) when (!stop.IsCancellationRequested)
             {
                 return null;
             }
         }));
-        return found.FirstOrDefault(at => at is not null);
+        return found.FirstOrDefault(url => url is not null);
     }
 
     /// <summary>
@@ -99,7 +99,7 @@ internal static partial class ClusterJoin
         }
     }
 
-    private static StartFault? Settle(NodeOptions options, DataFolder folder, MembersBody members)
+    private static StartFault? StoreMembership(NodeOptions options, DataFolder folder, MembersBody members)
     {
         var identity = NodeIdentity.Of(options with
         {
@@ -108,14 +108,14 @@ internal static partial class ClusterJoin
             Members = [.. members.ToConfiguration().Configuration.Members.Select(member => member.Member)],
         }) with
         { Epoch = members.Epoch, MadeWith = null }; // An older release may have begun the cluster.
-        if (options.Stated.Cluster && options.Cluster != members.Cluster)
+        if (options.Specified.Cluster && options.Cluster != members.Cluster)
         {
-            return new StartFault(ExitCode.JoinRefused, $"{options.Node} can't join: the cluster is '{members.Cluster}', not '{options.Cluster}'");
+            return new StartFault(ExitCode.JoinRejected, $"{options.Node} can't join: the cluster is '{members.Cluster}', not '{options.Cluster}'");
         }
 
         // Write the identity last. It makes the folder this node's, so the members must be stored by then.
         NodeStorage.Join(folder.Path, members.ToConfiguration());
-        return folder.Claim(identity, options.Stated);
+        return folder.Claim(identity, options.Specified);
     }
 
     [LoggerMessage(11, LogLevel.Warning, "node {Node} could not join yet, and keeps trying: {Reason}")]

@@ -12,7 +12,7 @@ internal static partial class FileCreation
     /// Adds all rights of other users to the umask, because the log, the store, snapshots and backups contain rows,
     /// wherever they are. The group's rights are unchanged.
     /// </summary>
-    public static void KeepFromOthers()
+    public static void DenyOthers()
     {
         if (!OperatingSystem.IsWindows())
         {

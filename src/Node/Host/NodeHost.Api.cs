@@ -44,7 +44,7 @@ internal sealed partial class NodeHost
         History history,
         IConsensus consensus,
         IStateMachine store,
-        LeaseKeeper leases,
+        LeaseService leases,
         BackupSource backups,
         Func<string?> checkWritable,
         ILoggerFactory logging,
@@ -65,12 +65,12 @@ internal sealed partial class NodeHost
         var health = new Health(consensus, store, checkWritable, time)
         {
             Ending = ending.Token,
-            WhyNotForward = forwarder.Watch(consensus, log).WhyNot,
-            IncompleteCopies = () => leaderless is { Tables.Leaderless.Count: > 0 } ? leaderless.Incomplete : null,
-            IsDiskLow = () => space?.Room.IsLow == true,
+            WhyNotForward = forwarder.Watch(consensus, log).UnreachableReason,
+            IncompleteReplicas = () => leaderless is { Tables.Leaderless.Count: > 0 } ? leaderless.IncompleteTables : null,
+            IsDiskLow = () => space?.Current.IsLow == true,
         };
         var feeds = new ChangeHub(consensus, store, FeedLimits.Of(options), time, history.CursorMark);
-        feeds.Dropped.IsDiskLow = () => space?.Look().IsLow == true;
+        feeds.Dropped.IsDiskLow = () => space?.GetRecent().IsLow == true;
         var definitions = feeds.Tables;
         var reads = new LongReads { Waiting = budgets.WaitingRows };
         var sessions = new SessionHistory(history, consensus, time, log);
@@ -85,7 +85,7 @@ internal sealed partial class NodeHost
             Freshness = freshness,
             LongReads = reads,
             Gate = gate,
-            Headers = new AnswerHeaders(options.Node, consensus, freshness, sessions),
+            Headers = new ResponseHeaderWriter(options.Node, consensus, freshness, sessions),
             Forwarder = forwarder,
             Features = NodeFeatures.Create(),
             Health = health,
@@ -108,7 +108,7 @@ internal sealed partial class NodeHost
             Time = time,
             Log = log,
         };
-        Measure(api, connections);
+        AddMetrics(api, connections);
         foreach (var feature in api.Features)
         {
             feature.Register(api, logging);
@@ -123,20 +123,20 @@ internal sealed partial class NodeHost
                     options.Security.Certificates?.ForClients);
             var site = new LocalSite(
                 consensus, store, api.Definitions, time,
-                (transaction, weight) => RoomForWrites.RefuseMerge(api, transaction, weight))
+                (transaction, weight) => DiskSpaceChecks.RejectMerge(api, transaction, weight))
             {
                 Transfers = budgets.SiteTransfers,
                 IsKeptAlive = leases.IsKeptAlive,
-                IsDiskLow = () => RoomForWrites.IsLow(api),
+                IsDiskLow = () => DiskSpaceChecks.IsLow(api),
             };
-            api.Sites = new SiteKeeper(site, options, logging.CreateLogger("RaftCluster.Node.Sites"));
+            api.Sites = new SiteService(site, options, logging.CreateLogger("RaftCluster.Node.Sites"));
             leases.WaitForSiteId = api.Sites.WaitForNameAsync;
             foreach (var feature in api.Features)
             {
                 feature.Start();
             }
 
-            return new ApiServer(api, listener, new FreshnessKeeper(gate, freshness, time), ending);
+            return new ApiServer(api, listener, new FreshnessRefresher(gate, freshness, time), ending);
         }
         catch
         {
@@ -148,7 +148,7 @@ internal sealed partial class NodeHost
         }
     }
 
-    private static void Measure(Http.HttpServices api, NodeConnections connections)
+    private static void AddMetrics(Http.HttpServices api, NodeConnections connections)
     {
         var metrics = api.Diagnosis.Metrics;
 var options = api.Options;

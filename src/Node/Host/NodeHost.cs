@@ -38,7 +38,7 @@ internal sealed partial class NodeHost(
     TimeProvider time)
 {
     /// <summary>The timeout of each step of a shutdown.</summary>
-    private static readonly TimeSpan _stepOfStop = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _stopStepTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>Opens the log and the rows, and runs the node on them until it is told to stop.</summary>
     /// <returns>Why it could not start or continue; null after a clean stop.</returns>
@@ -46,33 +46,33 @@ internal sealed partial class NodeHost(
     {
         using var audit = AuditLog.Of(options, folder.Path, time);
         // Write the audit line while the log and the rows are opened, so that it does not delay startup.
-        var noted = Task.Run(() => NoteStartAsync(audit));
+        var startRecorded = Task.Run(() => RecordStartAsync(audit));
         try
         {
             await using var storage = await NodeStorage.OpenAsync(
                 folder.Path,
                 options.Members,
                 options.Rebuild,
-                OptionsOf(options).SegmentBytes,
+                ConsensusOptionsOf(options).SegmentBytes,
                 warn: what => LogSetAside(log, options.Node, what),
-                synced: diagnosis.Synced);
-            return await noted ?? await RunOnAsync(storage, audit);
+                synced: diagnosis.RecordSync);
+            return await startRecorded ?? await RunWithStorageAsync(storage, audit);
         }
         catch (StorageException unusable)
         {
-            _ = await noted;
+            _ = await startRecorded;
             return new StartFault(StorageFaults.ExitCodeOf(unusable.Fault), OneLine.Of(unusable));
         }
     }
 
     /// <summary>Checks the options against the stored state, and opens the consensus layer.</summary>
-    private async Task<StartFault?> RunOnAsync(NodeStorage storage, AuditLog audit)
+    private async Task<StartFault?> RunWithStorageAsync(NodeStorage storage, AuditLog audit)
     {
         try
         {
-            if (StartChecks.MembershipFault(storage, options, folder, log) is { } early)
+            if (StartChecks.MembershipFault(storage, options, folder, log) is { } membershipFault)
             {
-                return early;
+                return membershipFault;
             }
 
             if (!await ClockCheck.WaitAsync(storage.Rows.Applied, storage.Newest, options, stop, supervisor, log, time))
@@ -80,13 +80,13 @@ internal sealed partial class NodeHost(
                 return null;
             }
 
-            options = StartChecks.AddressesIn(options, storage.Newest.Configuration, folder.Identity);
-            if (StartChecks.ListenFault(options) is { } nowhere)
+            options = StartChecks.WithKnownAddresses(options, storage.Newest.Configuration, folder.Identity);
+            if (StartChecks.ListenFault(options) is { } listenFault)
             {
-                return nowhere;
+                return listenFault;
             }
 
-            options.Security.Certificates?.BeOf(options.Self);
+            options.Security.Certificates?.SetSelf(options.Self);
             await using var space = new NodeSpace(
                 options.Node,
                 folder.Path,
@@ -95,15 +95,15 @@ internal sealed partial class NodeHost(
                 new FolderVolume(folder.Path),
                 time,
                 logging.CreateLogger("RaftCluster.Node.Space"));
-            space.Budget.Add(() => storage.Rows.WorkingRoom, storage.Rows.Limit);
+            space.Budget.Add(() => storage.Rows.WorkingSpace, storage.Rows.SetAvailableSpace);
             // The tracing libraries are loaded only if tracing is on.
             using IDisposable? traces = options.Otlp is null ? null : StartTraces(options, logging, time);
             await using var consensus = ConsensusNode.Open(
-                OptionsOf(options) with
+                ConsensusOptionsOf(options) with
                 {
                     BegunWith = folder.Identity.MadeWith ?? ClusterConfiguration.LastWithoutFolderVersion,
-                    Room = () => space.Room,
-                    RoomNow = space.LookNow,
+                    DiskSpace = () => space.Current,
+                    DiskSpaceNow = space.PollNow,
                     Measures = diagnosis.Metrics.Consensus,
                 },
                 storage, logging, time);
@@ -112,7 +112,7 @@ internal sealed partial class NodeHost(
         catch (StorageException damaged) when (damaged.Fault == StorageFault.Corrupt)
         {
             // The rows opened despite the damage. Record it, or the next start would fail at the same point.
-            return new StartFault(ExitCode.Corrupt, storage.NoteDamage(OneLine.Of(damaged)));
+            return new StartFault(ExitCode.Corrupt, storage.RecordDamage(OneLine.Of(damaged)));
         }
     }
 
@@ -121,7 +121,7 @@ internal sealed partial class NodeHost(
     {
         try
         {
-            await using var leases = new LeaseKeeper(consensus, store, time);
+            await using var leases = new LeaseService(consensus, store, time);
             store.LeaseListener = leases;
             consensus.Clock.Advanced += (_, _) => leases.RecountDeadlines();
             var plan = MemoryPlan.OfProcess with { FeedBuffer = options.FeedBuffer };
@@ -136,11 +136,11 @@ internal sealed partial class NodeHost(
                     Log = new PlacementLog(consensus),
                     CatchUp = new PlacementLog(consensus).CatchUpAsync,
                 },
-                consensus.CopyHolders, store, consensus.Clock, logging.CreateLogger("RaftCluster.Node.Leaderless"));
+                consensus.ReplicaNodes, store, consensus.Clock, logging.CreateLogger("RaftCluster.Node.Leaderless"));
             await using var peers = await PeerListener.StartAsync(
                 options.PeerEndPoint, consensus.ServePeerAsync, logging, time, connections.Peers, options.Security.Certificates?.ForPeers);
             var history = new History(options.ClusterId, folder.Identity.Epoch);
-            using var backups = new BackupSource(options, history, consensus, store, consensus, consensus.Clock) { GatherCopies = leaderless.GatherAsync };
+            using var backups = new BackupSource(options, history, consensus, store, consensus, consensus.Clock) { GatherCopies = leaderless.StartBackupAsync };
             await using var api = await StartApiAsync(
                 options, history, consensus, store, leases, backups, folder.CheckWritable, logging, consensus.Clock,
                 space, diagnosis, audit, connections, leaderless);
@@ -155,10 +155,10 @@ internal sealed partial class NodeHost(
                 store,
                 consensus.Clock,
                 logging.CreateLogger("RaftCluster.Node.Retention"),
-                room: space.LookNow,
+                room: space.PollNow,
                 budget: space.Budget);
-            await using var keeper = options.BackupFolder is { } target
-                ? BackupKeeper.Start(
+            await using var backupScheduler = options.BackupFolder is { } target
+                ? BackupScheduler.Start(
                     backups,
                     new BackupSchedule(Path.GetFullPath(target), options.BackupEvery, options.BackupKeep, options.BackupIncrements),
                     consensus,
@@ -166,30 +166,30 @@ internal sealed partial class NodeHost(
                     consensus.Clock,
                     logging.CreateLogger("RaftCluster.Node.Backups"))
                 : null;
-            LogServing(log, options.Node, options.Cluster, Addresses.Show(options.Http), options.Peer.ToString(), Product.Version);
+            LogServing(log, options.Node, options.Cluster, Addresses.Format(options.Http), options.Peer.ToString(), Product.Version);
             LogMemory(log, plan.Heap >> 20, plan.Requests >> 20);
             await using var announcer = AddressAnnouncer.Start(options, consensus, time, log);
-            var signs = WatchdogNotifier.Start(options, supervisor, consensus, time, log);
+            var watchdog = WatchdogNotifier.Start(options, supervisor, consensus, time, log);
             await Task.WhenAny(stop.Requested, consensus.Removed);
             var removed = consensus.Removed.IsCompletedSuccessfully ? await consensus.Removed : null;
             // Stop the watchdog's heartbeats. If the shutdown hangs, the service manager's stop timeout ends it.
-            await signs.DisposeAsync();
+            await watchdog.DisposeAsync();
             supervisor.Stopping(removed is null ? "hands over, and finishes what is under way" : removed);
             await StopAsync(api, consensus);
             return removed is null ? null : new StartFault(ExitCode.Removed, removed);
         }
-        catch (Exception taken) when (taken is SocketException or IOException { InnerException: InvalidOperationException or SocketException })
+        catch (Exception bindError) when (bindError is SocketException or IOException { InnerException: InvalidOperationException or SocketException })
         {
             return new StartFault(
-                ExitCode.Address, $"{options.HttpEndPoint} or {options.PeerEndPoint} can't be listened on: {OneLine.Of(taken)}");
+                ExitCode.Address, $"{options.HttpEndPoint} or {options.PeerEndPoint} can't be listened on: {OneLine.Of(bindError)}");
         }
     }
 
-    private async Task<StartFault?> NoteStartAsync(AuditLog audit)
+    private async Task<StartFault?> RecordStartAsync(AuditLog audit)
     {
         try
         {
-            await audit.NoteAsync(AuditAction.Start(options));
+            await audit.RecordAsync(AuditAction.Start(options));
             return null;
         }
         catch (Exception failed) when (AuditLog.IsFailure(failed))
@@ -210,19 +210,19 @@ internal sealed partial class NodeHost(
     {
         LogStopping(log, options.Node);
         api.BeginStop();
-        await InTimeAsync(consensus.ResignAsync);
-        await InTimeAsync(token => new ValueTask(api.StopAsync(token)));
-        await InTimeAsync(token => new ValueTask(consensus.StopAsync(token)));
+        await RunWithTimeoutAsync(consensus.ResignAsync);
+        await RunWithTimeoutAsync(token => new ValueTask(api.StopAsync(token)));
+        await RunWithTimeoutAsync(token => new ValueTask(consensus.StopAsync(token)));
     }
 
     /// <summary>
     /// Runs a step of the shutdown with a timeout. Work that is cut off has an unknown outcome for its caller, but is
     /// not lost.
     /// </summary>
-    private async Task InTimeAsync(Func<CancellationToken, ValueTask> step)
+    private async Task RunWithTimeoutAsync(Func<CancellationToken, ValueTask> step)
     {
         using var expiry = CancellationTokenSource.CreateLinkedTokenSource(stop.Hurry);
-        expiry.CancelAfter(_stepOfStop);
+        expiry.CancelAfter(_stopStepTimeout);
         try
         {
             await step(expiry.Token);
@@ -234,25 +234,25 @@ internal sealed partial class NodeHost(
     }
 
     /// <summary>The options of the consensus layer.</summary>
-    public static ConsensusOptions OptionsOf(NodeOptions options) => new()
+    public static ConsensusOptions ConsensusOptionsOf(NodeOptions options) => new()
     {
         Self = options.Self,
         Members = options.Members,
         ClusterId = options.ClusterId,
-        Elsewhere = id => options.StatedAddresses.FirstOrDefault(member => member.Id == id)?.Peer,
+        AlternativeAddress = id => options.SpecifiedAddresses.FirstOrDefault(member => member.Id == id)?.Peer,
         Protection = options.Security.Certificates,
         ElectionTimeout = options.ElectionTimeout,
         HeartbeatInterval = options.HeartbeatInterval,
         Failover = options.Failover,
-        NeedsAllToBegin = options.NeedsAllToBegin,
+        NeedsAllToBootstrap = options.NeedsAllToBegin,
         StateVersion = options.StateVersion,
         BeginsWithNewest = true,
         MaximumClockSkew = options.MaxClockSkew,
         SnapshotBytes = options.SnapshotLog,
         SnapshotInterval = options.SnapshotInterval,
-        KeptLogBytes = options.KeepLog,
+        RetainedLogBytes = options.KeepLog,
         SnapshotBytesPerSecond = options.SnapshotRate,
-        SnapshotBytesAtOnce = options.SnapshotAtOnce,
+        SnapshotBurstBytes = options.SnapshotBurst,
     };
 
     [LoggerMessage(1, LogLevel.Information, "node {Node} of cluster {Cluster} serves {Http}, and its peers at {Peer} (version {Version})")]

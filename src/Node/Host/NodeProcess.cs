@@ -47,7 +47,7 @@ internal static partial class NodeProcess
         }
 
         var supervisor = new Supervisor(log);
-        supervisor.Say(options.Join is null ? "opens its data" : $"opens its data, or joins through {Addresses.Show(options.Join)}");
+        supervisor.SetStatus(options.Join is null ? "opens its data" : $"opens its data, or joins through {Addresses.Format(options.Join)}");
         DataFolder? folder = null;
         var fault = NodeSecurity.Open(options.Tls, options.AdminTokenFile, time, log, out var security) ?? DataFolder.Open(options.Data, out folder);
         options = options with { Security = security };
@@ -61,7 +61,7 @@ internal static partial class NodeProcess
                 }
 
                 fault = await ClaimAsync(options, folder, stop, log, time)
-                    ?? (folder.IsNew ? null : await new NodeHost(OptionsIn(options, folder.Identity), folder, diagnosis, stop, supervisor, logging, log, time).RunAsync());
+                    ?? (folder.IsNew ? null : await new NodeHost(WithIdentity(options, folder.Identity), folder, diagnosis, stop, supervisor, logging, log, time).RunAsync());
             }
         }
 
@@ -86,7 +86,7 @@ internal static partial class NodeProcess
     {
         if (!folder.IsNew || options.Join is null)
         {
-            return folder.Claim(NodeIdentity.Of(options), options.Stated)
+            return folder.Claim(NodeIdentity.Of(options), options.Specified)
                 ?? (options.Join is null || !options.Members.IsEmpty ? null : await ClusterJoin.CheckAsync(options, folder));
         }
 
@@ -95,7 +95,7 @@ internal static partial class NodeProcess
             var through = options.Members.IsEmpty ? options.Join : await ClusterJoin.FindAsync(options, stop.Token);
             return through is not null
                 ? await ClusterJoin.RunAsync(options with { Join = through, Members = [] }, folder, time, log, stop.Token)
-                : folder.Claim(NodeIdentity.Of(options), options.Stated);
+                : folder.Claim(NodeIdentity.Of(options), options.Specified);
         }
         catch (OperationCanceledException)
         {
@@ -104,9 +104,9 @@ internal static partial class NodeProcess
     }
 
     /// <summary>Takes the cluster's name, id and initial members from the folder's identity.</summary>
-    private static NodeOptions OptionsIn(NodeOptions options, NodeIdentity identity)
+    private static NodeOptions WithIdentity(NodeOptions options, NodeIdentity identity)
     {
-        var initial = MemberList.Read(string.Join(',', identity.Members), static wrong => throw new InvalidDataException(wrong));
+        var initial = MemberList.Read(string.Join(',', identity.Members), static error => throw new InvalidDataException(error));
         return options with
         {
             Cluster = identity.Cluster,

@@ -18,7 +18,7 @@ namespace RaftCluster.Node.Host;
 internal sealed class PeerListener : IAsyncDisposable
 {
     /// <summary>How long a connection may take to identify its node.</summary>
-    private static readonly TimeSpan _silence = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _identifyTimeout = TimeSpan.FromSeconds(10);
 
     private readonly KestrelServer _server;
 
@@ -29,10 +29,10 @@ internal sealed class PeerListener : IAsyncDisposable
     /// <param name="serve">Serves one connection to its end.</param>
     /// <param name="logging">Where the server logs.</param>
     /// <param name="time">The clock.</param>
-    /// <param name="places">The port's connection slots.</param>
+    /// <param name="slots">The port's connection slots.</param>
     /// <param name="protection">The port's TLS settings; null for plaintext only.</param>
     public static async Task<PeerListener> StartAsync(
-        IPEndPoint address, Func<ConnectionContext, Task> serve, ILoggerFactory logging, TimeProvider time, ConnectionPlaces places, PortProtection? protection = null)
+        IPEndPoint address, Func<ConnectionContext, Task> serve, ILoggerFactory logging, TimeProvider time, ConnectionSlots slots, PortProtection? protection = null)
     {
         var options = new KestrelServerOptions();
         if (protection is not null)
@@ -40,22 +40,22 @@ internal sealed class PeerListener : IAsyncDisposable
             options.ApplicationServices = BareServer.TlsServices(logging);
         }
 
-        var sockets = new BoundedTransport(BareServer.Sockets(logging, MemoryPlan.OfProcess.PeerReadAhead), places);
+        var sockets = new BoundedTransport(BareServer.CreateSocketTransport(logging, MemoryPlan.OfProcess.PeerReadAhead), slots);
         IConnectionListenerFactory transport = sockets;
-        var isBoth = protection?.Clear is not null;
-        options.Listen(address, at => Serve(at, isSecure: protection is not null && !isBoth));
-        if (isBoth)
+        var allowsPlaintext = protection?.Plaintext is not null;
+        options.Listen(address, endpoint => Serve(endpoint, isSecure: protection is not null && !allowsPlaintext));
+        if (allowsPlaintext)
         {
-            transport = new SharedPortTransport(sockets, [address], [Speech.Tls], time);
-            options.Listen(new SideEndPoint(address, Speech.Tls), at => Serve(at, isSecure: true));
+            transport = new SharedPortTransport(sockets, [address], [WireProtocol.Tls], time);
+            options.Listen(new ProtocolEndPoint(address, WireProtocol.Tls), endpoint => Serve(endpoint, isSecure: true));
         }
 
         return new PeerListener(await BareServer.StartAsync(options, transport, new NoHttp(), logging));
 
-        void Serve(ListenOptions at, bool isSecure)
+        void Serve(ListenOptions endpoint, bool isSecure)
         {
-            BareServer.Protect(at, protection, isSecure);
-            ConnectionBuilderExtensions.Run(at, ServeAsync);
+            BareServer.ConfigureTls(endpoint, protection, isSecure);
+            ConnectionBuilderExtensions.Run(endpoint, ServeAsync);
         }
 
         async Task ServeAsync(ConnectionContext connection)
@@ -80,21 +80,21 @@ internal sealed class PeerListener : IAsyncDisposable
     /// </summary>
     private sealed class Admission : IPeerAdmission, IDisposable
     {
-        private readonly HeldConnection? _held;
+        private readonly TrackedConnection? _tracked;
         private readonly ITimer _limit;
 
         public Admission(ConnectionContext connection, TimeProvider time)
         {
-            _held = connection.Features.Get<HeldConnection>();
+            _tracked = connection.Features.Get<TrackedConnection>();
             _limit = time.CreateTimer(
                 static silent => ((ConnectionContext)silent!).Abort(new ConnectionAbortedException("it did not say which node it is of")),
-                connection, _silence, Timeout.InfiniteTimeSpan);
+                connection, _identifyTimeout, Timeout.InfiniteTimeSpan);
         }
 
         public void Admit()
         {
             _limit.Dispose();
-            _held?.Begin();
+            _tracked?.Begin();
         }
 
         public void Dispose() => _limit.Dispose();

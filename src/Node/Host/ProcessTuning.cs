@@ -9,9 +9,9 @@ namespace RaftCluster.Node.Host;
 internal static unsafe class ProcessTuning
 {
     // glibc's M_TRIM_THRESHOLD, M_MMAP_THRESHOLD and M_ARENA_MAX.
-    private const int GiveBackFrom = -1;
-    private const int MapFrom = -3;
-    private const int MostArenas = -8;
+    private const int TrimThreshold = -1;
+    private const int MmapThreshold = -3;
+    private const int ArenaMax = -8;
 
     /// <summary>To be called first: threads that exist already keep the arenas they have.</summary>
     public static void Apply()
@@ -22,9 +22,9 @@ internal static unsafe class ProcessTuning
         if (NativeLibrary.TryGetExport(NativeLibrary.GetMainProgramHandle(), "mallopt", out var found))
         {
             var set = (delegate* unmanaged<int, int, int>)found;
-            _ = set(MostArenas, 1);
-            _ = set(MapFrom, 4 << 20);
-            _ = set(GiveBackFrom, 64 << 20);
+            _ = set(ArenaMax, 1);
+            _ = set(MmapThreshold, 4 << 20);
+            _ = set(TrimThreshold, 64 << 20);
         }
 
         HeapLimit.Apply();

@@ -14,7 +14,7 @@ RaftCluster.StateMachine.Mutant.Begin(
     static () => UnixTime.ToMicroseconds(DateTimeOffset.UtcNow));
 #endif
 
-FileCreation.KeepFromOthers();
+FileCreation.DenyOthers();
 if (args is ["log", ..])
 {
     return LogCommand.Run(args.AsSpan(1), Console.OpenStandardOutput(), Console.Error, StandardOutput.IsClosed);
@@ -53,7 +53,7 @@ switch (OptionReader.Read(args, Environment.GetEnvironmentVariables()))
     case OptionsRead.Sound sound:
         return await NodeProcess.RunAsync(sound.Options, TimeProvider.System);
     case OptionsRead.Faulty faulty:
-        foreach (var fault in faulty.Faults)
+        foreach (var fault in faulty.Errors)
         {
             Console.Error.WriteLine($"raftcluster-node: {fault}");
         }

@@ -32,7 +32,7 @@ var newest = storage.Newest.Configuration;
             return new StartFault(ExitCode.DataFolder, ExclusionMessages.TooNew(options.Node, newest.StateVersion, options.StateVersion));
         }
 
-        if (options.StatedMembers is { } stated
+        if (options.SpecifiedMembers is { } stated
             && !stated.SequenceEqual(options.Members.Select(member => member.Id))
             && !stated.SequenceEqual(newest.Members.Select(member => member.Id)))
         {
@@ -61,17 +61,17 @@ var newest = storage.Newest.Configuration;
     /// <summary>
     /// Fills in the addresses that were not specified, from the membership or else from the folder's identity.
     /// </summary>
-    public static NodeOptions AddressesIn(NodeOptions options, ClusterConfiguration newest, NodeIdentity identity)
+    public static NodeOptions WithKnownAddresses(NodeOptions options, ClusterConfiguration newest, NodeIdentity identity)
     {
         var known = newest.Find(options.Node)?.Member;
         var http = options.Http;
 var peer = options.Peer;
-        if (!options.Stated.Http && (known is not null || Addresses.ReadUrl(identity.Http, out http) is null))
+        if (!options.Specified.Http && (known is not null || Addresses.ReadUrl(identity.Http, out http) is null))
         {
             http = known?.Url ?? http;
         }
 
-        if (!options.Stated.Peer && (known is not null || Addresses.ReadPeer(identity.Peer, out peer) is null))
+        if (!options.Specified.Peer && (known is not null || Addresses.ReadPeer(identity.Peer, out peer) is null))
         {
             peer = known?.Peer ?? peer;
         }
@@ -84,8 +84,8 @@ var peer = options.Peer;
     /// one.
     /// </summary>
     public static StartFault? ListenFault(NodeOptions options) =>
-        Addresses.CheckListen(options.Http, options.Peer, options.Listen) is { } nowhere
-            ? new StartFault(ExitCode.Usage, nowhere)
+        Addresses.CheckListen(options.Http, options.Peer, options.Listen) is { } error
+            ? new StartFault(ExitCode.Usage, error)
             : null;
 
     [LoggerMessage(5, LogLevel.Warning, "node {Node} was started with --members {Stated}, but the members are {Members} by now, and those count: leave --members out")]

@@ -15,7 +15,7 @@ internal sealed class StopSignal : IDisposable
     /// <summary>Registers the signal handlers.</summary>
     public StopSignal() =>
         _signals = [.. new[] { PosixSignal.SIGTERM, PosixSignal.SIGINT, PosixSignal.SIGQUIT }
-            .Select(signal => PosixSignalRegistration.Create(signal, Hear))];
+            .Select(signal => PosixSignalRegistration.Create(signal, OnSignal))];
 
     /// <summary>Completes when a stop is requested.</summary>
     public Task Requested => _requested.Task;
@@ -44,7 +44,7 @@ internal sealed class StopSignal : IDisposable
         _hurry.Dispose();
     }
 
-    private void Hear(PosixSignalContext context)
+    private void OnSignal(PosixSignalContext context)
     {
         // The runtime would end the process otherwise.
         context.Cancel = true;

@@ -17,7 +17,7 @@ namespace RaftCluster.Node.Http;
 internal static partial class Audited
 {
     /// <summary>Of a longer body, only the length is logged.</summary>
-    private const int LongestShown = 16 << 10;
+    private const int MaxLoggedBody = 16 << 10;
 
     /// <summary>The parameter of a backup.</summary>
     private const string Since = "since";
@@ -26,30 +26,30 @@ internal static partial class Audited
 
     /// <summary>Returns a handler that logs the request around another handler.</summary>
     /// <param name="action">The action's name in the log.</param>
-    /// <param name="answer">The handler to wrap.</param>
-    /// <param name="show">Writes a body that may contain secrets; null to log the body unchanged.</param>
-    public static Handler As(string action, Handler answer, Action<Utf8JsonWriter, JsonElement>? show = null)
+    /// <param name="handler">The handler to wrap.</param>
+    /// <param name="writeBody">Writes a body that may contain secrets; null to log the body unchanged.</param>
+    public static Handler As(string action, Handler handler, Action<Utf8JsonWriter, JsonElement>? writeBody = null)
     {
         Handler audited = call =>
-            call.Api.Audit is { } audit ? AnswerAsync(call, audit, action, answer, show) : answer(call);
+            call.Api.Audit is { } audit ? RespondAsync(call, audit, action, handler, writeBody) : handler(call);
         _names[audited] = action;
         return audited;
     }
 
     /// <summary>A handler's name in the audit log; null when it is not audited.</summary>
-    public static string? NameOf(Handler answer) => _names.GetValueOrDefault(answer);
+    public static string? NameOf(Handler handler) => _names.GetValueOrDefault(handler);
 
     /// <summary>
     /// Rejects an unauthorized request and logs it, because a stolen token shows there first. These lines are
     /// rate-limited, so that they can't push others out of the log.
     /// </summary>
-    public static async ValueTask RefuseAsync(Call call, string name, Problem problem)
+    public static async ValueTask RejectAsync(Call call, string name, Problem problem)
     {
-        if (call.Api.Audit is { } audit && (call.Caller is null ? audit.Strangers : audit.Refusals).Take() is { } leftOut)
+        if (call.Api.Audit is { } audit && (call.Caller is null ? audit.UnauthenticatedLimiter : audit.RejectionLimiter).TryAcquire() is { } leftOut)
         {
             try
             {
-                await audit.NoteAsync(new AuditAction(name, json => WriteAsker(json, call), json =>
+                await audit.RecordAsync(new AuditAction(name, json => WriteCaller(json, call), json =>
                 {
                     json.WriteString("method", call.Method);
                     json.WriteString("path", call.Target.Path);
@@ -69,23 +69,23 @@ internal static partial class Audited
             }
         }
 
-        await call.RefuseAsync(problem);
+        await call.RejectAsync(problem);
     }
 
-    private static async ValueTask AnswerAsync(
-        Call call, AuditLog audit, string name, Handler answer, Action<Utf8JsonWriter, JsonElement>? show)
+    private static async ValueTask RespondAsync(
+        Call call, AuditLog audit, string name, Handler handler, Action<Utf8JsonWriter, JsonElement>? writeBody)
     {
         var body = await PeekAsync(call);
         AuditEntry entry;
         try
         {
             entry = await audit.BeginAsync(
-                new AuditAction(name, json => WriteAsker(json, call), json => WriteParameters(json, call, body, show)));
+                new AuditAction(name, json => WriteCaller(json, call), json => WriteParameters(json, call, body, writeBody)));
         }
         catch (Exception failed) when (AuditLog.IsFailure(failed))
         {
             LogRefused(call.Api.Log, name, audit.Path, OneLine.Of(failed));
-            await call.RefuseAsync(new Problem(
+            await call.RejectAsync(new Problem(
                 ProblemCode.AuditFailed, $"the request can't be written to this node's audit log, so nothing was done: {OneLine.Of(failed)}")
             { Retryable = true });
             return;
@@ -93,7 +93,7 @@ internal static partial class Audited
 
         try
         {
-            await answer(call);
+            await handler(call);
         }
         catch (Exception failed)
         {
@@ -134,14 +134,14 @@ internal static partial class Audited
 
     private static (string Outcome, string? Problem) OutcomeOf(Call call)
     {
-        if (call.IsCutOff)
+        if (call.IsAborted)
         {
             return (call.IsWrite ? AuditLog.Unknown : AuditLog.NotApplied, null);
         }
 
-        if (call.Refused is { } refused)
+        if (call.Rejection is { } rejected)
         {
-            return (HttpCodes.Text(refused.Outcome), HttpCodes.Text(refused.Code).Code);
+            return (HttpCodes.Text(rejected.Outcome), HttpCodes.Text(rejected.Code).Code);
         }
 
         return call.Response.StatusCode switch
@@ -149,7 +149,7 @@ internal static partial class Audited
             StatusCodes.Status202Accepted => ("accepted", null),
             < StatusCodes.Status300MultipleChoices => (AuditLog.Applied, null),
             < StatusCodes.Status400BadRequest => (AuditLog.NotApplied, null),
-            _ => OutcomeOf(call.ForwardedRefusal.Span),
+            _ => OutcomeOf(call.ForwardedRejection.Span),
         };
     }
 
@@ -194,7 +194,7 @@ internal static partial class Audited
             return null;
         }
 
-        var (problem, received) = await RequestBody.ReadAsync(call, RequestBody.Longest);
+        var (problem, received) = await RequestBody.ReadAsync(call, RequestBody.MaxLength);
         if (problem is not null)
         {
             return null;
@@ -206,7 +206,7 @@ internal static partial class Audited
     }
 
     /// <summary>Writes the JSON members that identify the caller.</summary>
-    public static void WriteAsker(Utf8JsonWriter json, Call call)
+    public static void WriteCaller(Utf8JsonWriter json, Call call)
     {
         var connection = call.Request.HttpContext.Connection;
         if (connection.RemoteIpAddress is { } address)
@@ -227,12 +227,12 @@ internal static partial class Audited
         if (call.Request.Headers[HeaderNames.ForwardedBy] is { Count: > 0 } other)
         {
             // Any client can send the header; a real node also presents the nodes' token.
-            json.WriteString(call.Api.Options.Security.IsOfNode(call.Request) ? "forwardedBy" : "saysForwardedBy", other.ToString());
+            json.WriteString(call.Api.Options.Security.IsFromNode(call.Request) ? "forwardedBy" : "saysForwardedBy", other.ToString());
         }
     }
 
     private static void WriteParameters(
-        Utf8JsonWriter json, Call call, byte[]? body, Action<Utf8JsonWriter, JsonElement>? show)
+        Utf8JsonWriter json, Call call, byte[]? body, Action<Utf8JsonWriter, JsonElement>? writeBody)
     {
         json.WriteString("method", call.Method);
         json.WriteString("path", call.Target.Path);
@@ -246,7 +246,7 @@ internal static partial class Audited
             return;
         }
 
-        if (body.Length > LongestShown || Parse(body) is not { } document)
+        if (body.Length > MaxLoggedBody || Parse(body) is not { } document)
         {
             json.WriteNumber("bodyBytes", body.Length);
             return;
@@ -255,7 +255,7 @@ internal static partial class Audited
         using (document)
         {
             json.WritePropertyName("body");
-            (show ?? (static (to, all) => all.WriteTo(to)))(json, document.RootElement);
+            (writeBody ?? (static (to, all) => all.WriteTo(to)))(json, document.RootElement);
         }
     }
 

@@ -9,28 +9,28 @@ internal sealed partial class Call
     private Reservation? _response;
 
     /// <summary>The response length that it has reserved in the memory budget for responses.</summary>
-    public long RoomOfAnswer { get; private set; }
+    public long ReservedResponseBytes { get; private set; }
 
     /// <summary>Reserves memory for a response before it is written.</summary>
     /// <returns>
     /// The error for a read whose response does not fit into the budget; null when the response may be written.
     /// </returns>
-    public Problem? RefuseLongAnswer(long length)
+    public Problem? ReserveResponseOrReject(long length)
     {
-        if (length <= Math.Max(RoomOfAnswer, ResponseSlice.Free) || IsHead || Refused is not null)
+        if (length <= Math.Max(ReservedResponseBytes, ResponseSlice.UnchargedBytes) || IsHead || Rejection is not null)
         {
             return null;
         }
 
-        var refusal = RefuseWithoutRoom(length);
-        TakeRoomForAnswer(refusal is null ? length : 0);
-        return refusal;
+        var rejection = RejectIfOverBudget(length);
+        ReserveResponse(rejection is null ? length : 0);
+        return rejection;
     }
 
     /// <summary>
     /// Rejects a read if the budget has no memory for a response of this length. Returns null otherwise.
     /// </summary>
-    public Problem? RefuseWithoutRoom(long length) => MayChange || AdmitsResponse(length)
+    public Problem? RejectIfOverBudget(long length) => MayChange || AdmitsResponse(length)
         ? null
         : new(ProblemCode.Overloaded, "responses that clients have not read yet take all the memory for them")
         {
@@ -41,9 +41,9 @@ internal sealed partial class Call
     /// Whether the budget has memory for a response now. <see cref="long.MaxValue"/> means any long response.
     /// </summary>
     public bool AdmitsResponse(long length) =>
-        length <= ResponseSlice.Free
+        length <= ResponseSlice.UnchargedBytes
         || api.Budgets.Responses.WouldAdmit(
-            length == long.MaxValue ? MemoryBudget.Small + 1 : CostOf(length), BudgetOwner);
+            length == long.MaxValue ? MemoryBudget.MaxSmallSize + 1 : CostOf(length), BudgetOwner);
 
     /// <summary>Caps the charge, so that one very long response does not block all others.</summary>
     private long CostOf(long length) => Math.Min(length, api.Budgets.Responses.Maximum / 4);
@@ -51,9 +51,9 @@ internal sealed partial class Call
     /// <summary>
     /// Reserves memory for bytes that wait for the client. For a response in slices, the longest slice counts.
     /// </summary>
-    public void TakeRoomForAnswer(long length)
+    public void ReserveResponse(long length)
     {
-        if (length > Math.Max(RoomOfAnswer, ResponseSlice.Free))
+        if (length > Math.Max(ReservedResponseBytes, ResponseSlice.UnchargedBytes))
         {
             if (_response is null)
             {
@@ -62,7 +62,7 @@ internal sealed partial class Call
             }
 
             _response.Resize(CostOf(length));
-            RoomOfAnswer = length;
+            ReservedResponseBytes = length;
         }
     }
 }

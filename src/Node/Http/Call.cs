@@ -50,7 +50,7 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     /// <summary>Closes the connection, to signal that the response is incomplete.</summary>
     public void Abort()
     {
-        IsCutOff = true;
+        IsAborted = true;
         http.Abort();
     }
 
@@ -60,12 +60,12 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     public bool IsOverBudget { get; set; }
 
     /// <summary>Whether this node closed the connection before the response was complete.</summary>
-    public bool IsCutOff { get; private set; }
+    public bool IsAborted { get; private set; }
 
     /// <summary>
     /// The body of the other node's response, if the request was forwarded and rejected there; otherwise empty.
     /// </summary>
-    public ReadOnlyMemory<byte> ForwardedRefusal { get; set; }
+    public ReadOnlyMemory<byte> ForwardedRejection { get; set; }
 
     /// <summary>The path and the query, as they were received.</summary>
     public RequestTarget Target => target;
@@ -73,14 +73,14 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     /// <summary>
     /// The target for forwarding the request: as it was received, plus any parameter that this node added.
     /// </summary>
-    public string RawTarget => (target.Query.Length == 0 ? target.Path : $"{target.Path}?{target.Query}") + Added;
+    public string RawTarget => (target.Query.Length == 0 ? target.Path : $"{target.Path}?{target.Query}") + AddedParameter;
 
     /// <summary>The parameter that this node adds to the target of a forwarded request.</summary>
-    private string Added { get; set; } = "";
+    private string AddedParameter { get; set; } = "";
 
     /// <summary>Adds a query parameter for forwarding, to pass on something that this node decided.</summary>
-    public void Add(string name, string value) =>
-        Added = $"{(target.Query.Length == 0 ? '?' : '&')}{name}={Uri.EscapeDataString(value)}";
+    public void AddForwardedParameter(string name, string value) =>
+        AddedParameter = $"{(target.Query.Length == 0 ? '?' : '&')}{name}={Uri.EscapeDataString(value)}";
 
     /// <summary>The part of the path that names a table, still percent-encoded; empty when none does.</summary>
     public string TableText { get; private set; } = "";
@@ -91,7 +91,7 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     /// <summary>Records the table and the key that the path names.</summary>
     /// <param name="table">The part that names a table.</param>
     /// <param name="keyStart">The offset in the path at which a row's key starts.</param>
-    public void Name(string table, int keyStart) 
+    public void SetPathParts(string table, int keyStart) 
 {
 TableText = table;
 _keyStart = keyStart;
@@ -103,23 +103,23 @@ _keyStart = keyStart;
     public string Method => IsSocket ? HttpMethods.Get : http.Request.Method;
 
     /// <summary>Whether it reads or writes rows, and so counts in the node's load.</summary>
-    public bool IsOfRows { get; set; }
+    public bool IsRowRequest { get; set; }
 
     /// <summary>
     /// Adds the finished request to the load statistics. A forwarded request is counted only on the node that forwarded
     /// it.
     /// </summary>
-    /// <param name="took">How long the request took.</param>
-    public void NoteLoad(TimeSpan took)
+    /// <param name="elapsed">How long the request took.</param>
+    public void RecordLoad(TimeSpan elapsed)
     {
-        if (Etcd is ({ IsOfRows: true } method, var code) && !Request.Headers.ContainsKey(HeaderNames.ForwardedBy))
+        if (Etcd is ({ AccessesRows: true } method, var code) && !Request.Headers.ContainsKey(HeaderNames.ForwardedBy))
         {
-            api.Diagnosis.Load.Add(method.IsWrite, took, code is StatusCode.Unavailable or StatusCode.Unknown ? StatusCodes.Status503ServiceUnavailable : Response.StatusCode);
+            api.Diagnosis.Load.Add(method.IsWrite, elapsed, code is StatusCode.Unavailable or StatusCode.Unknown ? StatusCodes.Status503ServiceUnavailable : Response.StatusCode);
         }
 
-        if (IsOfRows && _options is { IsForwarded: false })
+        if (IsRowRequest && _options is { IsForwarded: false })
         {
-            api.Diagnosis.Load.Add(IsWrite, took, Response.StatusCode);
+            api.Diagnosis.Load.Add(IsWrite, elapsed, Response.StatusCode);
         }
     }
 
@@ -132,9 +132,9 @@ _keyStart = keyStart;
     public bool OnlyReads { get; set; }
 
     public override bool MayChange => IsWrite && !OnlyReads;
-    public override bool IsStillAdmitted => Route?.StillAdmits(this) != false;
+    public override bool IsStillAuthorized => Route?.IsStillAuthorized(this) != false;
 
-    public override ValueTask AnswerAsync(Result result) => ResultAnswers.ShowAsync(this, result);
+    public override ValueTask RespondAsync(Result result) => ResultResponses.WriteResponseAsync(this, result);
 
     public override ValueTask<Forwarded> ForwardAsync(Member to, ReadOnlyMemory<byte> body, Deadline deadline) =>
         api.Forwarder.SendAsync(this, to, body, deadline);
@@ -172,17 +172,17 @@ _keyStart = keyStart;
 
         _options = options;
         // Handlers consume the other parameters one by one, so save them now for the request's hash.
-        Stated = options.IdempotencyKey is null ? [] : _query.Rest();
+        HashedParameters = options.IdempotencyKey is null ? [] : _query.Remaining();
         return null;
     }
 
     /// <summary>
     /// The query parameters that are not options, when the request has an idempotency key. They are part of its hash.
     /// </summary>
-    public (string Name, string Value)[] Stated { get; private set; } = [];
+    public (string Name, string Value)[] HashedParameters { get; private set; } = [];
 
     /// <summary>The error with which this node rejected the request; null if it did not.</summary>
-    public Problem? Refused { get; private set; }
+    public Problem? Rejection { get; private set; }
 
     /// <summary>Sets the headers that every response carries.</summary>
     public void SetHeaders(int status, long revision)
@@ -203,7 +203,7 @@ _keyStart = keyStart;
                 : default;
 
     /// <summary>Responds with an error, as problem details (RFC 9457).</summary>
-    public override ValueTask RefuseAsync(Problem problem)
+    public override ValueTask RejectAsync(Problem problem)
     {
         if (Response.HasStarted)
         {
@@ -212,13 +212,13 @@ _keyStart = keyStart;
             return default;
         }
 
-        Refused = problem;
+        Rejection = problem;
         if (IsSocket)
         {
             return api.WebSockets.RejectAsync(this, problem);
         }
 
-        if (api.Etcd.TryRefuse(http, problem))
+        if (api.Etcd.TryReject(http, problem))
         {
             return default;
         }
@@ -270,7 +270,7 @@ _keyStart = keyStart;
         var body = new ArrayBufferWriter<byte>(512);
         using (var json = new Utf8JsonWriter(body, JsonText.Options))
         {
-            Write(json, problem, status, revision);
+            WriteProblem(json, problem, status, revision);
         }
 
         return EndAsync(body.WrittenSpan);
@@ -279,9 +279,9 @@ _keyStart = keyStart;
     /// <summary>Ends the response with a body of known length.</summary>
     public ValueTask EndAsync(ReadOnlySpan<byte> body)
     {
-        if (RefuseLongAnswer(body.Length) is { } refusal)
+        if (ReserveResponseOrReject(body.Length) is { } rejection)
         {
-            return RefuseAsync(refusal);
+            return RejectAsync(rejection);
         }
 
         Response.ContentLength = body.Length;
@@ -321,7 +321,7 @@ _keyStart = keyStart;
     public static string ETag(long revision) => string.Create(CultureInfo.InvariantCulture, $"\"{revision}\"");
 
     /// <summary>Writes a problem as a JSON object.</summary>
-    public void Write(Utf8JsonWriter json, Problem problem, int status, long revision)
+    public void WriteProblem(Utf8JsonWriter json, Problem problem, int status, long revision)
     {
         var (code, title) = HttpCodes.Text(problem.Code);
         json.WriteStartObject();
@@ -345,7 +345,7 @@ _keyStart = keyStart;
         {
             json.WriteString("holder", holder.Owner);
             json.WriteNumber("fence", holder.Fence);
-            json.WriteString("since", Locks.Instant.Show(holder.Since));
+            json.WriteString("since", Locks.Instant.Format(holder.Since));
         }
 
         if (problem.OldestRevision is { } oldest)
@@ -383,7 +383,7 @@ _keyStart = keyStart;
 
         json.WriteStartObject();
         json.WriteString("id", leader.Id);
-        json.WriteString("url", Addresses.Show(leader.Url));
+        json.WriteString("url", Addresses.Format(leader.Url));
         json.WriteEndObject();
     }
 

@@ -23,7 +23,7 @@ internal sealed partial class Dispatcher(HttpServices api)
     /// The maximum length of a URL: enough for two keys of full length and a page token, with every byte
     /// percent-encoded.
     /// </summary>
-    public const int LongestAddress = 16 << 10;
+    public const int MaxUrlLength = 16 << 10;
 
     private readonly bool _isLogged = api.Log.IsEnabled(LogLevel.Critical);
     private readonly RouteMeters _meters = new(api.Diagnosis.Metrics, Routes.With(api.Features).Count());
@@ -32,32 +32,32 @@ internal sealed partial class Dispatcher(HttpServices api)
     public Task InvokeAsync(HttpContext http, bool lacksSlot)
     {
         _meters.Begin();
-        var begun = api.Time.GetTimestamp();
+        var started = api.Time.GetTimestamp();
         var span = NodeTrace.BeginRequest(http.Request.Headers, _isLogged);
         var call = new Call(http, api, Call.TargetOf(http));
-        ValueTask answer;
+        ValueTask response;
         try
         {
-            answer = AnswerAsync(call, lacksSlot);
+            response = RespondAsync(call, lacksSlot);
         }
         catch (Exception failure)
         {
-            answer = new ValueTask(FailAsync(call, failure));
+            response = new ValueTask(FailAsync(call, failure));
         }
 
-        if (!answer.IsCompletedSuccessfully || call.RoomOfAnswer > 0)
+        if (!response.IsCompletedSuccessfully || call.ReservedResponseBytes > 0)
         {
-            var answered = AwaitAsync(call, answer, span, begun);
+            var responded = AwaitAsync(call, response, span, started);
             // The connection's next request must not become part of this span.
             Activity.Current = null;
-            return answered;
+            return responded;
         }
 
-        End(call, span, begun, isLoad: true);
+        End(call, span, started, countsAsLoad: true);
         return Task.CompletedTask;
     }
 
-    private ValueTask AnswerAsync(Call call, bool lacksSlot)
+    private ValueTask RespondAsync(Call call, bool lacksSlot)
     {
         api.Origins?.Admit(call.Http);
         call.IsSocket = api.WebSockets.Recognize(call);
@@ -67,36 +67,36 @@ internal sealed partial class Dispatcher(HttpServices api)
         call.IsOverBudget = overloaded is not null;
 
         // These checks come first, for every path and protocol.
-        if ((api.Browsers?.Refuse(call.Request) ?? CheckLength(call.Target) ?? overloaded) is { } refusal)
+        if ((api.Browsers?.Reject(call.Request) ?? CheckLength(call.Target) ?? overloaded) is { } rejection)
         {
-            return call.RefuseAsync(refusal);
+            return call.RejectAsync(rejection);
         }
 
         return api.Origins is not null && AllowedOrigins.IsPreflight(call.Request)
-            ? AllowedOrigins.AnswerPreflightAsync(call)
-            : Routes.AnswerAsync(call);
+            ? AllowedOrigins.RespondWithPreflightAsync(call)
+            : Routes.RespondAsync(call);
     }
 
-    private static Problem? CheckLength(in RequestTarget target) => target.Path.Length + target.Query.Length <= LongestAddress
+    private static Problem? CheckLength(in RequestTarget target) => target.Path.Length + target.Query.Length <= MaxUrlLength
         ? null
-        : new Problem(ProblemCode.TooLarge, $"the address has more than {LongestAddress} bytes; nothing was done. A longer key goes in the body of a transaction", "address")
+        : new Problem(ProblemCode.TooLarge, $"the address has more than {MaxUrlLength} bytes; nothing was done. A longer key goes in the body of a transaction", "address")
         {
             Status = StatusCodes.Status414UriTooLong,
         };
 
-    private async Task AwaitAsync(Call call, ValueTask answer, Activity? span, long begun)
+    private async Task AwaitAsync(Call call, ValueTask response, Activity? span, long started)
     {
-        var isLoad = false;
+        var countsAsLoad = false;
         try
         {
-            await answer;
-            if (call.RoomOfAnswer > 0 && !call.IsCutOff)
+            await response;
+            if (call.ReservedResponseBytes > 0 && !call.IsAborted)
             {
                 // The response's memory stays reserved until the client has read it.
-                _ = await SlicedAnswer.FlushAsync(call, holdsRoom: true);
+                _ = await SlicedResponse.FlushAsync(call, holdsMemory: true);
             }
 
-            isLoad = true;
+            countsAsLoad = true;
         }
         catch (Exception failure)
         {
@@ -104,18 +104,18 @@ internal sealed partial class Dispatcher(HttpServices api)
         }
         finally
         {
-            End(call, span, begun, isLoad);
+            End(call, span, started, countsAsLoad);
         }
     }
 
-    private void End(Call call, Activity? span, long begun, bool isLoad)
+    private void End(Call call, Activity? span, long started, bool countsAsLoad)
     {
         RequestSpan.End(call, span);
-        var took = api.Time.GetElapsedTime(begun);
-        _meters.End(call, took);
-        if (isLoad)
+        var elapsed = api.Time.GetElapsedTime(started);
+        _meters.End(call, elapsed);
+        if (countsAsLoad)
         {
-            call.NoteLoad(took);
+            call.RecordLoad(elapsed);
         }
 
         span?.Stop();
@@ -135,7 +135,7 @@ internal sealed partial class Dispatcher(HttpServices api)
                 return;
             case BadHttpRequestException bad:
                 CloseAfterResponse(call);
-                await call.RefuseAsync(Refusal(bad));
+                await call.RejectAsync(Rejection(bad));
                 return;
             case OperationCanceledException or ConnectionResetException or IOException when call.Aborted.IsCancellationRequested:
             // Kestrel fails the read of the body some time before it cancels the request.
@@ -147,7 +147,7 @@ internal sealed partial class Dispatcher(HttpServices api)
                 return;
             default:
                 LogFailure(api.Log, call.Method, call.Target.Path, failure);
-                await call.RefuseAsync(new Problem(ProblemCode.Internal, "the node failed; its log says more")
+                await call.RejectAsync(new Problem(ProblemCode.Internal, "the node failed; its log says more")
                 {
                     Outcome = call.MayChange ? ProblemOutcome.Unknown : ProblemOutcome.NotApplied,
                 });
@@ -167,7 +167,7 @@ internal sealed partial class Dispatcher(HttpServices api)
     }
 
     /// <summary>The error for a body that Kestrel rejected while receiving it. Nothing was changed yet.</summary>
-    private static Problem Refusal(BadHttpRequestException bad) => bad.StatusCode switch
+    private static Problem Rejection(BadHttpRequestException bad) => bad.StatusCode switch
     {
         StatusCodes.Status413PayloadTooLarge => new Problem(ProblemCode.TooLarge, bad.Message, "body"),
         StatusCodes.Status408RequestTimeout => new Problem(ProblemCode.RequestTimeout, bad.Message, "body") { Retryable = true },

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Http;
 /// <summary>The services of a node, plus those that only HTTP needs.</summary>
 internal sealed class HttpServices : NodeServices
 {
-    public required AnswerHeaders Headers { get; init; }
+    public required ResponseHeaderWriter Headers { get; init; }
 
     public required Forwarder Forwarder { get; init; }
 

@@ -8,16 +8,16 @@ namespace RaftCluster.Node.Http;
 internal interface IOtherProtocol
 {
     /// <summary>Whether a request belongs to this protocol.</summary>
-    bool Takes(HttpRequest request, string path);
+    bool Accepts(HttpRequest request, string path);
 
     /// <summary>Handles a request that belongs to this protocol.</summary>
-    ValueTask AnswerAsync(Call call, string path);
+    ValueTask RespondAsync(Call call, string path);
 
     /// <summary>
     /// Sends an error in this protocol's format, if the client would not understand that of the HTTP API.
     /// </summary>
     /// <returns>Whether it did.</returns>
-    bool TryRefuse(HttpContext http, Problem problem);
+    bool TryReject(HttpContext http, Problem problem);
 
     /// <summary>The credentials in a request of this protocol.</summary>
     Credentials CredentialsOf(HttpRequest request, NodeSecurity security);

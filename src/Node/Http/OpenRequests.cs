@@ -21,7 +21,7 @@ internal static class OpenRequests
     public static Problem? ReserveSlot(Call call)
     {
         var budgets = call.Api.Budgets;
-        var connection = call.Http.Features.Get<HeldConnection>()!;
+        var connection = call.Http.Features.Get<TrackedConnection>()!;
         var owner = OwnerByCredentials(call);
         if (connection.LacksSlots && !connection.TryCoverRequests(budgets.Requests, owner))
         {
@@ -49,7 +49,7 @@ var http = call.Http;
             return Reject(budgets.Streams);
         }
 
-        var connection = http.Features.Get<HeldConnection>();
+        var connection = http.Features.Get<TrackedConnection>();
         if (connection?.Charges.BeginStream(budgets, call.BudgetOwner, owner) is { } full)
         {
             memory.Dispose();

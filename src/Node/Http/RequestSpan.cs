@@ -48,18 +48,18 @@ internal static class RequestSpan
             .SetTag(SpanAttributes.Node, call.Api.Options.Node);
         if (call.Etcd is var (named, code))
         {
-            TellEtcd(span, call, named, code);
+            TagEtcd(span, call, named, code);
             return;
         }
 
-        TellTerms(span, call);
-        TellAnswer(span, call);
+        TagOptions(span, call);
+        TagResponse(span, call);
     }
 
     /// <summary>
     /// For an etcd client, the span is named after the method, whether the call came by gRPC or as JSON.
     /// </summary>
-    private static void TellEtcd(Activity span, Call call, RpcMethod method, StatusCode code)
+    private static void TagEtcd(Activity span, Call call, RpcMethod method, StatusCode code)
     {
         var slash = method.Name.IndexOf('/', StringComparison.Ordinal);
         span.DisplayName = slash < 0 ? "etcdserverpb" : $"etcdserverpb.{method.Name}";
@@ -80,18 +80,18 @@ internal static class RequestSpan
         }
     }
 
-    private static void TellTerms(Activity span, Call call)
+    private static void TagOptions(Activity span, Call call)
     {
         if (!call.HasOptions)
         {
             return;
         }
 
-        if (call.IsOfRows)
+        if (call.IsRowRequest)
         {
             _ = call.IsWrite
                 ? span.SetTag(SpanAttributes.WriteDurability, HttpCodes.Text(call.Options.Durability))
-                : span.SetTag(SpanAttributes.Consistency, ReadAdmission.Word(call.Options.Consistency));
+                : span.SetTag(SpanAttributes.Consistency, ReadAdmission.NameOf(call.Options.Consistency));
         }
 
         if (call.Options.IsForwarded)
@@ -100,7 +100,7 @@ internal static class RequestSpan
         }
     }
 
-    private static void TellAnswer(Activity span, Call call)
+    private static void TagResponse(Activity span, Call call)
     {
         if (long.TryParse(call.Response.Headers[HeaderNames.Revision], NumberStyles.None, CultureInfo.InvariantCulture, out var revision))
         {
@@ -112,10 +112,10 @@ internal static class RequestSpan
             _ = span.SetTag(SpanAttributes.Replayed, true);
         }
 
-        var problem = call.Refused is { } refused ? HttpCodes.Text(refused.Code).Code : null;
+        var problem = call.Rejection is { } rejected ? HttpCodes.Text(rejected.Code).Code : null;
         if (problem is not null)
         {
-            _ = span.SetTag(SpanAttributes.Problem, problem).SetTag(SpanAttributes.Outcome, HttpCodes.Text(call.Refused!.Outcome));
+            _ = span.SetTag(SpanAttributes.Problem, problem).SetTag(SpanAttributes.Outcome, HttpCodes.Text(call.Rejection!.Outcome));
         }
 
         var status = call.Response.StatusCode;

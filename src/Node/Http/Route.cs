@@ -16,25 +16,25 @@ internal delegate ValueTask Handler(Call call);
 internal sealed record Route(string Path, params RouteVerb[] Verbs)
 {
     /// <summary>The maximum number of verbs of a route.</summary>
-    public const int MostVerbs = 6;
+    public const int MaxVerbs = 6;
 
     /// <summary>Its verbs, with HEAD added after a GET that supports it.</summary>
     public RouteVerb[] Verbs { get; } = Verbs is [{ HasHead: true } get, .. var rest] ? [get, get with { Verb = "HEAD" }, .. rest] : Verbs;
 
     /// <summary>Whether it reads or writes rows. Such requests count in the node's load.</summary>
-    public bool IsOfRows { get; init; }
+    public bool IsRowRequest { get; init; }
 
     /// <summary>The right that GET and HEAD need, if the node requires tokens.</summary>
-    public Right ToRead { get; init; } = Right.Admin;
+    public Right RightToRead { get; init; } = Right.Admin;
 
     /// <summary>The right that all other methods need.</summary>
-    public Right ToWrite { get; init; } = Right.Admin;
+    public Right RightToWrite { get; init; } = Right.Admin;
 
     /// <summary>
     /// Checks that a request stays within a limited token's scopes. If null, limited tokens are rejected for anything
     /// beyond monitoring.
     /// </summary>
-    public Func<Call, Caller, Problem?>? Limit { get; init; }
+    public Func<Call, Caller, Problem?>? CheckScope { get; init; }
 
     /// <summary>
     /// Returns the effective caller for another site's token; null if such tokens have no access here.
@@ -42,18 +42,18 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     public Func<Call, Caller, Caller?>? ForSites { get; init; }
 
     /// <summary>Whether it may address a table without a leader, and so accepts the options for replicas.</summary>
-    public bool IsOfCopies { get; init; }
+    public bool AcceptsReplicaOptions { get; init; }
 
     /// <summary>Whether its responses have no end, as feeds and sockets. Their duration is not measured.</summary>
     public bool IsEndless { get; init; }
 
-    private static int _made;
+    private static int _count;
 
     /// <summary>Its index among all routes.</summary>
-    public int Number { get; } = Interlocked.Increment(ref _made) - 1;
+    public int Number { get; } = Interlocked.Increment(ref _count) - 1;
 
     /// <summary>Handles a request to this path.</summary>
-    public ValueTask AnswerAsync(Call call)
+    public ValueTask RespondAsync(Call call)
     {
         call.Route = this;
         for (var at = 0; at < Verbs.Length; at++)
@@ -61,28 +61,28 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
             if (Verbs[at].Verb == call.Method)
             {
                 call.Verb = at;
-                call.IsOfRows = IsOfRows;
-                return call.Api.Authenticator is { } authenticator && (call.IsWrite ? ToWrite : ToRead) is not Right.None and var right
+                call.IsRowRequest = IsRowRequest;
+                return call.Api.Authenticator is { } authenticator && (call.IsWrite ? RightToWrite : RightToRead) is not Right.None and var right
                     ? AdmitAsync(call, authenticator, right)
                     : ServeAsync(call);
             }
         }
 
         var allow = string.Join(", ", Verbs.Select(verb => verb.Verb));
-        return call.RefuseAsync(new Problem(
+        return call.RejectAsync(new Problem(
             ProblemCode.MethodNotAllowed, $"{Path} knows {allow}, not {call.Method}", "method")
         { Allow = allow });
     }
 
     private ValueTask AdmitAsync(Call call, Authenticator authenticator, Right right)
     {
-        var shown = HttpCredentials.Of(call.Request, call.Api.Options.Security);
-        return authenticator.Find(shown) is { } caller ? AdmitAsync(call, caller, right) : AskAsync();
+        var credentials = HttpCredentials.Of(call.Request, call.Api.Options.Security);
+        return authenticator.Find(credentials) is { } caller ? AdmitAsync(call, caller, right) : CatchUpAndAdmitAsync();
 
-        async ValueTask AskAsync()
+        async ValueTask CatchUpAndAdmitAsync()
         {
-            var (newest, problem) = await authenticator.FindNewestAsync(shown);
-            await (newest is null ? RefuseAsync(call, problem!) : AdmitAsync(call, newest, right));
+            var (newest, problem) = await authenticator.FindNewestAsync(credentials);
+            await (newest is null ? RejectAsync(call, problem!) : AdmitAsync(call, newest, right));
         }
     }
 
@@ -95,21 +95,21 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
         }
 
         call.Caller = caller;
-        return Refusal(call, caller, right) is { } problem ? RefuseAsync(call, problem) : ServeAsync(call);
+        return CheckAccess(call, caller, right) is { } problem ? RejectAsync(call, problem) : ServeAsync(call);
     }
 
-    private ValueTask RefuseAsync(Call call, Problem problem) =>
-        Audited.NameOf(Verbs[call.Verb].Answer) is { } action ? Audited.RefuseAsync(call, action, problem) : call.RefuseAsync(problem);
+    private ValueTask RejectAsync(Call call, Problem problem) =>
+        Audited.NameOf(Verbs[call.Verb].Handler) is { } action ? Audited.RejectAsync(call, action, problem) : call.RejectAsync(problem);
 
     /// <summary>Whether a long-running request is still authorized, because its token may have been revoked.</summary>
-    public bool StillAdmits(Call call) =>
+    public bool IsStillAuthorized(Call call) =>
         call.Caller is null
         || (call.Api.Authenticator!.Find(HttpCredentials.Of(call.Request, call.Api.Options.Security)) is { } caller
             // An administrator's feed includes the tokens, so it needs that right throughout.
             && (call.Caller.Right < Right.Admin || caller.Right == Right.Admin)
-            && Refusal(call, call.IsWrite ? caller : caller.AsReader(), call.IsWrite ? ToWrite : ToRead) is null);
+            && CheckAccess(call, call.IsWrite ? caller : caller.AsReader(), call.IsWrite ? RightToWrite : RightToRead) is null);
 
-    private Problem? Refusal(Call call, Caller caller, Right right) =>
+    private Problem? CheckAccess(Call call, Caller caller, Right right) =>
         caller.Require(right) ?? CheckLimits(call, caller, right);
 
     private Problem? CheckLimits(Call call, Caller caller, Right right)
@@ -119,13 +119,13 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
             return null;
         }
 
-        return Limit is null ? caller.Beyond($"{call.Method} {Path}") : Limit(call, caller);
+        return CheckScope is null ? caller.OutOfScope($"{call.Method} {Path}") : CheckScope(call, caller);
     }
 
     private ValueTask ServeAsync(Call call) =>
-        (call.ReadOptions() ?? (IsOfCopies ? null : ServedBy.Refuse(call)) ?? Reserve(call)) is { } problem
-            ? call.RefuseAsync(problem)
-            : Verbs[call.Verb].Answer(call);
+        (call.ReadOptions() ?? (AcceptsReplicaOptions ? null : TableDispatch.Reject(call)) ?? Reserve(call)) is { } problem
+            ? call.RejectAsync(problem)
+            : Verbs[call.Verb].Handler(call);
 
     private Problem? Reserve(Call call) =>
         Verbs[call.Verb].StaysOpen || call.Options.Wait > OpenRequests.LongWait

@@ -13,30 +13,30 @@ internal sealed class RouteMeters(NodeMetrics metrics, int routeCount)
     /// <summary>The label for an unknown path or method, so that clients can't create labels.</summary>
     private const string Other = "other";
 
-    private readonly HttpMeters.Meter?[] _meters = new HttpMeters.Meter?[(routeCount + 1) * (Route.MostVerbs + 1)];
+    private readonly HttpMeters.Meter?[] _meters = new HttpMeters.Meter?[(routeCount + 1) * (Route.MaxVerbs + 1)];
 
     /// <summary>Records the start of a request.</summary>
     public void Begin() => metrics.Http.Begin();
 
     /// <summary>Records the end of a request: it got its response, or its client disconnected.</summary>
-    public void End(Call call, TimeSpan took)
+    public void End(Call call, TimeSpan elapsed)
     {
         metrics.Http.End();
-        var traceParent = call.Request.Headers.TraceParent is { Count: 1 } stated ? stated[0] : null;
+        var traceParent = call.Request.Headers.TraceParent is { Count: 1 } header ? header[0] : null;
         if (call.Etcd is var (method, code))
         {
-            call.Api.Etcd.RecordCall(method, code, took, traceParent);
+            call.Api.Etcd.RecordCall(method, code, elapsed, traceParent);
             return;
         }
 
         var route = call.Route;
 var verb = call.Verb;
-        var at = ((route?.Number ?? routeCount) * (Route.MostVerbs + 1)) + (verb < 0 ? Route.MostVerbs : verb);
+        var at = ((route?.Number ?? routeCount) * (Route.MaxVerbs + 1)) + (verb < 0 ? Route.MaxVerbs : verb);
         var status = !call.Response.HasStarted && call.Aborted.IsCancellationRequested ? ClientLeft : call.Response.StatusCode;
-        (Volatile.Read(ref _meters[at]) ?? Make(at, route, verb)).Add(status, took, traceParent);
+        (Volatile.Read(ref _meters[at]) ?? CreateMeter(at, route, verb)).Add(status, elapsed, traceParent);
     }
 
-    private HttpMeters.Meter Make(int at, Route? route, int verb)
+    private HttpMeters.Meter CreateMeter(int at, Route? route, int verb)
     {
         var method = route is null || verb < 0 ? Other : route.Verbs[verb].Verb;
         var isTimed = route is not { IsEndless: true };

@@ -28,90 +28,90 @@ internal static class Routes
 
     private static readonly Route _row = new(
         "/v1/kv/{key}",
-        Get(ReadRow.AnswerAsync, RowSpec.Get),
+        Get(ReadRow.RespondAsync, RowSpec.Get),
         Put(WriteRow.PutAsync, RowSpec.Put),
         Delete(WriteRow.DeleteAsync, RowSpec.Delete))
-    { IsOfRows = true, ToRead = Permissions.Read, ToWrite = Permissions.Write, Limit = EarlyRefusal.OfRow };
+    { IsRowRequest = true, RightToRead = Permissions.Read, RightToWrite = Permissions.Write, CheckScope = EarlyRejection.CheckRow };
 
     private static readonly Route _rows = new(
-        "/v1/kv", Get(ReadRange.AnswerAsync, RangeSpec.Get), Delete(DeleteRange.AnswerAsync, RangeSpec.Delete))
-    { IsOfRows = true, ToRead = Permissions.Read, ToWrite = Permissions.Write, Limit = EarlyRefusal.OfRows };
+        "/v1/kv", Get(ReadRange.RespondAsync, RangeSpec.Get), Delete(DeleteRange.RespondAsync, RangeSpec.Delete))
+    { IsRowRequest = true, RightToRead = Permissions.Read, RightToWrite = Permissions.Write, CheckScope = EarlyRejection.CheckRows };
 
     private static readonly Route _table = new(
         "/v1/tables/{table}",
-        Get(ReadTable.AnswerAsync, TableSpec.Get),
+        Get(ReadTable.RespondAsync, TableSpec.Get),
         Put(Audited.As("table.define", WriteTable.PutAsync), TableSpec.Put),
         Delete(Audited.As("table.drop", WriteTable.DeleteAsync), TableSpec.Delete))
-    { ToRead = Permissions.Read, Limit = EarlyRefusal.OfTable };
+    { RightToRead = Permissions.Read, CheckScope = EarlyRejection.CheckTable };
 
     private static readonly Route _tableRows = new(
         "/v1/tables/{table}/rows",
-        Get(ServedBy.Table(ReadRange.AnswerAsync, CopiedRows.GetAsync), RangeSpec.GetInTable),
-        Post(ServedBy.Table(WriteRow.PostAsync, CopiedRows.PostAsync), RowSpec.PostInTable),
-        Delete(ServedBy.Table(DeleteRange.AnswerAsync, CopiedRows.DeleteAsync), RangeSpec.DeleteInTable))
+        Get(TableDispatch.Table(ReadRange.RespondAsync, LeaderlessRowsEndpoint.GetAsync), RangeSpec.GetInTable),
+        Post(TableDispatch.Table(WriteRow.PostAsync, LeaderlessRowsEndpoint.PostAsync), RowSpec.PostInTable),
+        Delete(TableDispatch.Table(DeleteRange.RespondAsync, LeaderlessRowsEndpoint.DeleteAsync), RangeSpec.DeleteInTable))
     {
-        IsOfCopies = true,
+        AcceptsReplicaOptions = true,
         ForSites = SiteAccess.OfRows,
-        IsOfRows = true,
-        ToRead = Permissions.Read,
-        ToWrite = Permissions.Write,
-        Limit = EarlyRefusal.OfRows,
+        IsRowRequest = true,
+        RightToRead = Permissions.Read,
+        RightToWrite = Permissions.Write,
+        CheckScope = EarlyRejection.CheckRows,
     };
 
     private static readonly Route _tableRow = new(
         "/v1/tables/{table}/rows/{key}",
-        Get(ServedBy.Table(ReadRow.AnswerAsync, CopiedRow.GetAsync), RowSpec.GetInTable),
-        Put(ServedBy.Table(WriteRow.PutAsync, CopiedRow.PutAsync), RowSpec.PutInTable),
-        Patch(ServedBy.Table(WriteRow.PatchAsync, CopiedRow.PatchAsync), RowSpec.PatchInTable), Delete(ServedBy.Table(WriteRow.DeleteAsync, CopiedRow.DeleteAsync), RowSpec.DeleteInTable))
+        Get(TableDispatch.Table(ReadRow.RespondAsync, LeaderlessRowEndpoint.GetAsync), RowSpec.GetInTable),
+        Put(TableDispatch.Table(WriteRow.PutAsync, LeaderlessRowEndpoint.PutAsync), RowSpec.PutInTable),
+        Patch(TableDispatch.Table(WriteRow.PatchAsync, LeaderlessRowEndpoint.PatchAsync), RowSpec.PatchInTable), Delete(TableDispatch.Table(WriteRow.DeleteAsync, LeaderlessRowEndpoint.DeleteAsync), RowSpec.DeleteInTable))
     {
-        IsOfCopies = true,
+        AcceptsReplicaOptions = true,
         ForSites = SiteAccess.OfRows,
-        IsOfRows = true,
-        ToRead = Permissions.Read,
-        ToWrite = Permissions.Write,
-        Limit = EarlyRefusal.OfRow,
+        IsRowRequest = true,
+        RightToRead = Permissions.Read,
+        RightToWrite = Permissions.Write,
+        CheckScope = EarlyRejection.CheckRow,
     };
 
     private static readonly Route _tableCopies = new(
         "/v1/tables/{table}/copies",
-        Get(TableCopies.GetAsync, CopySpec.Get),
-        Post(Audited.As("table.compare", TableCopies.PostAsync), CopySpec.Compare))
-    { ToRead = Permissions.Read };
+        Get(TableReplicas.GetAsync, ReplicaSpec.Get),
+        Post(Audited.As("table.compare", TableReplicas.PostAsync), ReplicaSpec.Compare))
+    { RightToRead = Permissions.Read };
 
     private static readonly Route _tablePlacement = new(
-        "/v1/tables/{table}/placement", Get(TablePlacement.GetAsync, CopySpec.GetPlacement))
-    { ToRead = Permissions.Read };
+        "/v1/tables/{table}/placement", Get(TablePlacement.GetAsync, ReplicaSpec.GetPlacement))
+    { RightToRead = Permissions.Read };
 
     private static readonly Route _tableHolders = new(
-        "/v1/tables/{table}/holders/{key}", Get(TablePlacement.GetHoldersAsync, CopySpec.GetHolders))
-    { ToRead = Permissions.Read };
+        "/v1/tables/{table}/holders/{key}", Get(TablePlacement.GetHoldersAsync, ReplicaSpec.GetHolders))
+    { RightToRead = Permissions.Read };
 
     private static readonly Route _lease = new(
         "/v1/leases/{id}",
-        Get(ReadLease.AnswerAsync, LeaseSpec.Get),
-        Put(KeepLease.AnswerAsync, LeaseSpec.Keep),
-        Delete(EndLease.AnswerAsync, LeaseSpec.End))
-    { ToRead = Permissions.Read, ToWrite = Permissions.Write, Limit = EarlyRefusal.OfNone };
+        Get(ReadLease.RespondAsync, LeaseSpec.Get),
+        Put(RenewLease.RespondAsync, LeaseSpec.Keep),
+        Delete(EndLease.RespondAsync, LeaseSpec.End))
+    { RightToRead = Permissions.Read, RightToWrite = Permissions.Write, CheckScope = EarlyRejection.NoCheck };
 
     private static readonly Route _lock = new(
         "/v1/locks/{name}",
-        Get(ReadLock.AnswerAsync, LockSpec.Get),
-        Open(Put(AcquireLock.AnswerAsync, LockSpec.Acquire)),
-        Delete(ReleaseLock.AnswerAsync, LockSpec.Release))
-    { ToRead = Permissions.Read, ToWrite = Permissions.Write, Limit = EarlyRefusal.OfLock };
+        Get(ReadLock.RespondAsync, LockSpec.Get),
+        Open(Put(AcquireLock.RespondAsync, LockSpec.Acquire)),
+        Delete(ReleaseLock.RespondAsync, LockSpec.Release))
+    { RightToRead = Permissions.Read, RightToWrite = Permissions.Write, CheckScope = EarlyRejection.CheckLock };
 
     private static readonly Route _token = new(
         "/v1/tokens/{name}",
-        Get(ReadTokens.AnswerOneAsync, TokenSpec.Get),
-        Put(Audited.As("token.create", TokenPut.AnswerAsync), TokenSpec.Put),
-        Delete(Audited.As("token.revoke", TokenDelete.AnswerAsync), TokenSpec.Delete));
+        Get(ReadTokens.RespondWithOneAsync, TokenSpec.Get),
+        Put(Audited.As("token.create", TokenPut.RespondAsync), TokenSpec.Put),
+        Delete(Audited.As("token.revoke", TokenDelete.RespondAsync), TokenSpec.Delete));
 
     private static readonly Route _site = new(
         "/v1/sites/{name}",
-        Put(Audited.As("site.put", SitePut.AnswerAsync), SiteSpec.Put),
-        Delete(Audited.As("site.remove", SiteDelete.AnswerAsync), SiteSpec.Delete));
+        Put(Audited.As("site.put", SitePut.RespondAsync), SiteSpec.Put),
+        Delete(Audited.As("site.remove", SiteDelete.RespondAsync), SiteSpec.Delete));
 
-    private static readonly Route _siteChanges = new("/v1/sites/{name}/changes", Open(GetWithoutHead(SiteFeed.AnswerAsync, SiteSpec.Follow)))
+    private static readonly Route _siteChanges = new("/v1/sites/{name}/changes", Open(GetWithoutHead(SiteFeed.RespondAsync, SiteSpec.Follow)))
     { ForSites = SiteAccess.OfChanges };
 
     private static readonly Route _siteCompare = new(
@@ -123,67 +123,67 @@ internal static class Routes
         Delete(Audited.As("member.remove", ChangeMembers.RemoveAsync), MemberSpec.Remove));
 
     /// <summary>The change feed: its responses have no end.</summary>
-    public static Route Changes { get; } = new("/v1/changes", Open(Get(ReadChanges.AnswerAsync, FeedSpec.Follow)))
-    { ToRead = Permissions.Read, Limit = EarlyRefusal.OfFeed, IsEndless = true };
+    public static Route Changes { get; } = new("/v1/changes", Open(Get(ReadChanges.RespondAsync, FeedSpec.Follow)))
+    { RightToRead = Permissions.Read, CheckScope = EarlyRejection.CheckFeed, IsEndless = true };
 
-    private static readonly Route _console = new("/ui/{file}", Get(ConsoleFile.AnswerAsync, ConsoleSpec.GetFile))
-    { ToRead = Permissions.Public };
+    private static readonly Route _console = new("/ui/{file}", Get(ConsoleFile.RespondAsync, ConsoleSpec.GetFile))
+    { RightToRead = Permissions.Public };
 
-    private static readonly Route _problem = new("/problems/{code}", Get(ProblemPage.AnswerAsync, ProblemSpec.Get))
-    { ToRead = Permissions.Public };
+    private static readonly Route _problem = new("/problems/{code}", Get(ProblemPage.RespondAsync, ProblemSpec.Get))
+    { RightToRead = Permissions.Public };
 
     private static readonly Route[] _fixed =
     [
         Changes,
-        new("/v1/snapshot", Open(GetWithoutHead(Audited.As("backup", SendBackup.AnswerAsync), HistorySpec.BackUp))),
-        new("/v1/compact", Post(Audited.As("compact", CompactHistory.AnswerAsync), HistorySpec.Compact)),
-        new("/v1/conflicts", Get(ConflictList.AnswerAsync, ConflictSpec.List))
-        { ToRead = Permissions.Read, Limit = ConflictList.Limit },
-        new("/v1/tables", Get(ReadTables.AnswerAsync, TableSpec.List)) { ToRead = Permissions.Read },
-        new("/v1/txn", Post(Transact.AnswerAsync, TransactionSpec.Post))
+        new("/v1/snapshot", Open(GetWithoutHead(Audited.As("backup", SendBackup.RespondAsync), HistorySpec.BackUp))),
+        new("/v1/compact", Post(Audited.As("compact", CompactHistory.RespondAsync), HistorySpec.Compact)),
+        new("/v1/conflicts", Get(ConflictList.RespondAsync, ConflictSpec.List))
+        { RightToRead = Permissions.Read, CheckScope = ConflictList.CheckScope },
+        new("/v1/tables", Get(ReadTables.RespondAsync, TableSpec.List)) { RightToRead = Permissions.Read },
+        new("/v1/txn", Post(Transact.RespondAsync, TransactionSpec.Post))
         {
             ForSites = SiteAccess.OfTransactions,
-            IsOfRows = true,
-            ToWrite = Permissions.Read,
-            Limit = EarlyRefusal.OfNone,
+            IsRowRequest = true,
+            RightToWrite = Permissions.Read,
+            CheckScope = EarlyRejection.NoCheck,
         },
-        new("/v1/batch", Post(PostBatch.AnswerAsync, BatchSpec.Post))
+        new("/v1/batch", Post(PostBatch.RespondAsync, BatchSpec.Post))
         {
             ForSites = SiteAccess.OfTransactions,
-            IsOfRows = true,
-            ToWrite = Permissions.Write,
-            Limit = EarlyRefusal.OfNone,
+            IsRowRequest = true,
+            RightToWrite = Permissions.Write,
+            CheckScope = EarlyRejection.NoCheck,
         },
-        new("/v1/sites", Get(SiteList.AnswerAsync, SiteSpec.List)) { ToRead = Permissions.SeeCluster },
-        new("/v1/tokens", Get(ReadTokens.AnswerAsync, TokenSpec.List)),
-        new("/v1/leases", Get(ReadLeases.AnswerAsync, LeaseSpec.List), Post(GrantLease.AnswerAsync, LeaseSpec.Grant))
-        { ToRead = Permissions.Read, ToWrite = Permissions.Write, Limit = EarlyRefusal.OfNone },
-        new("/v1/locks", Get(ReadLocks.AnswerAsync, LockSpec.List))
-        { ToRead = Permissions.Read, Limit = EarlyRefusal.OfLocks },
-        new("/v1/cluster", Get(ClusterView.AnswerAsync, ClusterSpec.Get)) { ToRead = Permissions.SeeCluster },
-        new("/v1/cluster/nodes", Get(ClusterSurvey.AnswerAsync, ClusterSpec.Survey))
-        { ToRead = Permissions.SeeCluster },
+        new("/v1/sites", Get(SiteList.RespondAsync, SiteSpec.List)) { RightToRead = Permissions.SeeCluster },
+        new("/v1/tokens", Get(ReadTokens.RespondAsync, TokenSpec.List)),
+        new("/v1/leases", Get(ReadLeases.RespondAsync, LeaseSpec.List), Post(GrantLease.RespondAsync, LeaseSpec.Grant))
+        { RightToRead = Permissions.Read, RightToWrite = Permissions.Write, CheckScope = EarlyRejection.NoCheck },
+        new("/v1/locks", Get(ReadLocks.RespondAsync, LockSpec.List))
+        { RightToRead = Permissions.Read, CheckScope = EarlyRejection.CheckLocks },
+        new("/v1/cluster", Get(ClusterView.RespondAsync, ClusterSpec.Get)) { RightToRead = Permissions.SeeCluster },
+        new("/v1/cluster/nodes", Get(ClusterSurvey.RespondAsync, ClusterSpec.Survey))
+        { RightToRead = Permissions.SeeCluster },
         new(
             "/v1/members",
-            Get(ChangeMembers.ShowAsync, MemberSpec.List),
+            Get(ChangeMembers.ListAsync, MemberSpec.List),
             Post(Audited.As("member.add", ChangeMembers.AddAsync), MemberSpec.Add))
-        { ToRead = Permissions.SeeCluster },
-        new("/v1/placement", Put(Audited.As("placement.pause", TablePlacement.PutAsync), CopySpec.Pause)),
-        new("/v1/placement/rows", Post(Audited.As("backup.load", TablePlacement.LoadAsync), CopySpec.Load)),
-        new("/v1/cluster/leader", Post(Audited.As("leader.transfer", LeaderTransfer.AnswerAsync), ClusterSpec.Transfer)),
+        { RightToRead = Permissions.SeeCluster },
+        new("/v1/placement", Put(Audited.As("placement.pause", TablePlacement.PutAsync), ReplicaSpec.Pause)),
+        new("/v1/placement/rows", Post(Audited.As("backup.load", TablePlacement.LoadAsync), ReplicaSpec.Load)),
+        new("/v1/cluster/leader", Post(Audited.As("leader.transfer", LeaderTransfer.RespondAsync), ClusterSpec.Transfer)),
         new("/v1/cluster/failover", Post(Audited.As("failover", ChangeLeadership.FailOverAsync), ClusterSpec.FailOver)),
         new("/v1/cluster/drain", Post(Audited.As("node.drain", ChangeLeadership.DrainAsync), ClusterSpec.Drain)),
         new("/v1/cluster/undrain", Post(Audited.As("node.undrain", ChangeLeadership.UndrainAsync), ClusterSpec.Undrain)),
         new(
             "/v1/cluster/upgrade",
             Post(Audited.As("upgrade.finish", ChangeMembers.FinishUpgradeAsync), MemberSpec.FinishUpgrade)),
-        new("/v1/node", Get(NodeView.AnswerAsync, NodeSpec.Get)) { ToRead = Permissions.SeeCluster },
-        new("/v1/node/log", Get(NodeView.AnswerLogAsync, NodeSpec.GetLog)) { ToRead = Permissions.SeeCluster },
-        new("/livez", Get(HealthPages.AnswerLiveAsync, NodeSpec.GetLive)) { ToRead = Permissions.Public },
-        new("/readyz", Get(HealthPages.AnswerReadyAsync, NodeSpec.GetReady)) { ToRead = Permissions.Public },
-        new("/metrics", Get(MetricsPage.AnswerAsync, NodeSpec.GetMetrics)) { ToRead = Permissions.SeeCluster },
-        new("/ui", Get(ConsoleFile.AnswerAsync, ConsoleSpec.GetPage)) { ToRead = Permissions.Public },
-        new("/openapi.json", Get(OpenApiPage.AnswerAsync, OpenApiPage.Describe)) { ToRead = Permissions.Public },
+        new("/v1/node", Get(NodeView.RespondAsync, NodeSpec.Get)) { RightToRead = Permissions.SeeCluster },
+        new("/v1/node/log", Get(NodeView.RespondWithLogAsync, NodeSpec.GetLog)) { RightToRead = Permissions.SeeCluster },
+        new("/livez", Get(HealthPages.RespondWithLiveAsync, NodeSpec.GetLive)) { RightToRead = Permissions.Public },
+        new("/readyz", Get(HealthPages.RespondWithReadyAsync, NodeSpec.GetReady)) { RightToRead = Permissions.Public },
+        new("/metrics", Get(MetricsPage.RespondAsync, NodeSpec.GetMetrics)) { RightToRead = Permissions.SeeCluster },
+        new("/ui", Get(ConsoleFile.RespondAsync, ConsoleSpec.GetPage)) { RightToRead = Permissions.Public },
+        new("/openapi.json", Get(OpenApiPage.RespondAsync, OpenApiPage.Describe)) { RightToRead = Permissions.Public },
     ];
 
     /// <summary>The routes of the core, and those of the given features.</summary>
@@ -193,86 +193,86 @@ internal static class Routes
             .. features.SelectMany(feature => feature.Routes), _problem, _console];
 
     /// <summary>Finds a request's route and passes the request to it.</summary>
-    public static ValueTask AnswerAsync(Call call)
+    public static ValueTask RespondAsync(Call call)
     {
         var path = call.Target.Path;
         if (path.StartsWith(KeyRoot, StringComparison.Ordinal))
         {
-            call.Name(TableNames.KeyValue, KeyRoot.Length);
-            return _row.AnswerAsync(call);
+            call.SetPathParts(TableNames.KeyValue, KeyRoot.Length);
+            return _row.RespondAsync(call);
         }
 
         if (path == _rows.Path)
         {
-            call.Name(TableNames.KeyValue, path.Length);
-            return _rows.AnswerAsync(call);
+            call.SetPathParts(TableNames.KeyValue, path.Length);
+            return _rows.RespondAsync(call);
         }
 
-        if (path.StartsWith(TableRoot, StringComparison.Ordinal) && OfTable(call, path) is { } ofTable)
+        if (path.StartsWith(TableRoot, StringComparison.Ordinal) && FindTableRoute(call, path) is { } tableRoute)
         {
-            return ofTable.AnswerAsync(call);
+            return tableRoute.RespondAsync(call);
         }
 
         foreach (var route in _fixed)
         {
             if (route.Path == path)
             {
-                return route.AnswerAsync(call);
+                return route.RespondAsync(call);
             }
         }
 
         if (path.StartsWith(MemberRoot, StringComparison.Ordinal))
         {
-            return _member.AnswerAsync(call);
+            return _member.RespondAsync(call);
         }
 
         if (path.StartsWith(LeaseRoot, StringComparison.Ordinal))
         {
-            return _lease.AnswerAsync(call);
+            return _lease.RespondAsync(call);
         }
 
         if (path.StartsWith(LockRoot, StringComparison.Ordinal))
         {
-            return _lock.AnswerAsync(call);
+            return _lock.RespondAsync(call);
         }
 
         if (path.StartsWith(TokenPath.Root, StringComparison.Ordinal))
         {
-            return _token.AnswerAsync(call);
+            return _token.RespondAsync(call);
         }
 
         if (path.StartsWith(SitePath.Root, StringComparison.Ordinal))
         {
             var end = path.AsSpan(SitePath.Root.Length);
             var route = end.EndsWith(SitePath.Changes, StringComparison.Ordinal) ? _siteChanges : _site;
-            return (end.EndsWith(SitePath.Compare, StringComparison.Ordinal) ? _siteCompare : route).AnswerAsync(call);
+            return (end.EndsWith(SitePath.Compare, StringComparison.Ordinal) ? _siteCompare : route).RespondAsync(call);
         }
 
         if (path.StartsWith(ProblemRoot, StringComparison.Ordinal))
         {
-            return _problem.AnswerAsync(call);
+            return _problem.RespondAsync(call);
         }
 
         if (path.StartsWith(ConsoleFile.Root, StringComparison.Ordinal))
         {
-            return _console.AnswerAsync(call);
+            return _console.RespondAsync(call);
         }
 
         foreach (var feature in call.Api.Features)
         {
             if (feature.FindRoute(call) is { } ofFeature)
             {
-                return ofFeature.AnswerAsync(call);
+                return ofFeature.RespondAsync(call);
             }
         }
 
-        if (call.Api.Etcd.Takes(call.Request, path))
+        if (call.Api.Etcd.Accepts(call.Request, path))
         {
-            return call.Api.Etcd.AnswerAsync(call, path);
+            return call.Api.Etcd.RespondAsync(call, path);
         }
 
         var hint = Platform.Configuration.NearestName.Hint(path, With(call.Api.Features).Select(route => route.Path));
-        return call.RefuseAsync(
+        return call.RejectAsync(
             new Problem(ProblemCode.NoSuchResource, $"there is nothing at this path{hint}", "path"));
     }
 
@@ -288,10 +288,10 @@ internal static class Routes
     }
 
     /// <summary>Finds the route of a path that names a table; null when there is none.</summary>
-    private static Route? OfTable(Call call, string path)
+    private static Route? FindTableRoute(Call call, string path)
     {
         var end = path.IndexOf('/', TableRoot.Length);
-        call.Name(end < 0 ? path[TableRoot.Length..] : path[TableRoot.Length..end], path.Length);
+        call.SetPathParts(end < 0 ? path[TableRoot.Length..] : path[TableRoot.Length..end], path.Length);
         if (end < 0)
         {
             return _table;
@@ -305,7 +305,7 @@ internal static class Routes
 
         if (rest.StartsWith("/holders/", StringComparison.Ordinal))
         {
-            call.Name(call.TableText, end + "/holders/".Length);
+            call.SetPathParts(call.TableText, end + "/holders/".Length);
             return _tableHolders;
         }
 
@@ -319,7 +319,7 @@ internal static class Routes
             return _tableRows;
         }
 
-        call.Name(call.TableText, end + RowsPart.Length + 1);
+        call.SetPathParts(call.TableText, end + RowsPart.Length + 1);
         return rest[RowsPart.Length] == '/' ? _tableRow : null;
     }
 }

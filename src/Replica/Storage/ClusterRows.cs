@@ -57,7 +57,7 @@ var text = row[3] as string;
     }
 
     /// <summary>Drops the scopes that the app no longer asks for. Rows stay that another scope covers now.</summary>
-    public void KeepOnlyScopes()
+    public void DropUnlistedScopes()
     {
         Load();
         foreach (var scope in scopes)
@@ -102,14 +102,14 @@ var text = row[3] as string;
     /// <param name="changes">The changes, in order.</param>
     /// <param name="next">The first revision after the changes.</param>
     /// <returns>Whether a row suggests that the table's definition has changed.</returns>
-    public bool Follow(Scope scope, long from, List<SentRow> changes, long next)
+    public bool ApplyChanges(Scope scope, long from, List<SentRow> changes, long next)
     {
         if (StateOf(scope) is not ({ } first, { } shape) || first < from || first >= next)
         {
             return false;
         }
 
-        var anyIsStrange = false;
+        var anyMismatch = false;
         foreach (var (key, value, revision) in changes.Where(change => change.Revision >= first))
         {
             file.Touched.Add(new ReplicaKey(scope.Table, key));
@@ -119,20 +119,20 @@ var text = row[3] as string;
                 continue;
             }
 
-            var shown = shape.Show(value, () => Find(scope.Table, key), out var isStrange);
+            var shown = shape.Normalize(value, () => Find(scope.Table, key), out var isMismatch);
             file.Run("INSERT OR REPLACE INTO rows VALUES ($1, $2, $3, $4)", scope.Table, key, shown, revision);
-            anyIsStrange |= isStrange;
+            anyMismatch |= isMismatch;
         }
 
         MoveTo(scope, next, shape.Text);
-        return anyIsStrange;
+        return anyMismatch;
     }
 
     /// <summary>
     /// Clears a scope's cursor so that it is listed again, because the cluster no longer has the changes from that
     /// revision on.
     /// </summary>
-    public void LoseCursor(Scope scope, long from)
+    public void ClearCursor(Scope scope, long from)
     {
         file.Run("UPDATE scopes SET next = NULL WHERE name = $1 AND next = $2", scope.Name, from);
         Load();

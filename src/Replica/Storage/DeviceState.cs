@@ -27,7 +27,7 @@ internal sealed class DeviceState(SqliteFile file)
 
     public static string NewId() => RandomNumberGenerator.GetHexString(32, lowercase: true);
 
-    public void Begin() =>
+    public void Initialize() =>
         file.Run("INSERT INTO device SELECT $1, 0, NULL, 1, NULL WHERE NOT EXISTS (SELECT 1 FROM device)", NewId());
 
     public void Load()
@@ -48,14 +48,14 @@ IsChecked = row.GetBoolean(3);
     public void LeaveHistory() =>
         Change("UPDATE device SET history = NULL, is_checked = NOT EXISTS (SELECT 1 FROM uploads)");
 
-    public void NoteChecked() => Change("UPDATE device SET is_checked = 1");
+    public void RecordChecked() => Change("UPDATE device SET is_checked = 1");
 
-    public void NoteAnswered(long number) => Change("UPDATE device SET number = $1", number);
+    public void RecordAcknowledged(long number) => Change("UPDATE device SET number = $1", number);
 
-    public void NoteSynced(DateTimeOffset time) =>
+    public void RecordSynced(DateTimeOffset time) =>
         Change("UPDATE device SET synced = $1", time.ToUnixTimeMilliseconds());
 
-    public void TakeNewId() => Change("UPDATE device SET id = $1, number = 0", NewId());
+    public void AssignNewId() => Change("UPDATE device SET id = $1, number = 0", NewId());
 
     private void Change(string sql, params ReadOnlySpan<object?> values)
     {

@@ -7,7 +7,7 @@ namespace RaftCluster.Replica.Storage;
 #pragma warning disable CA2213 // The semaphore has no handle, and late callers must still get through it.
 internal sealed class DeviceStore : IAsyncDisposable
 {
-    private readonly SemaphoreSlim _turn = new(1);
+    private readonly SemaphoreSlim _gate = new(1);
 #pragma warning restore CA2213
     private readonly SqliteFile _file;
     private bool _isClosed;
@@ -18,8 +18,8 @@ internal sealed class DeviceStore : IAsyncDisposable
 Scopes = scopes;
         Device = new DeviceState(file);
         Rows = new ClusterRows(file, scopes);
-        Edits = new OwnEdits(file, Rows);
-        Shown = new ShownRows(file, Rows);
+        Edits = new LocalEdits(file, Rows);
+        Shown = new VisibleRows(file, Rows);
         Outbox = new Outbox(file, Edits);
         Uploads = new SentUploads(file, Device, Outbox, Edits);
     }
@@ -30,9 +30,9 @@ Scopes = scopes;
 
     public ClusterRows Rows { get; }
 
-    public OwnEdits Edits { get; }
+    public LocalEdits Edits { get; }
 
-    public ShownRows Shown { get; }
+    public VisibleRows Shown { get; }
 
     public Outbox Outbox { get; }
 
@@ -48,8 +48,8 @@ Scopes = scopes;
         {
             store._file.InTransaction(() =>
             {
-                store.Device.Begin();
-                store.Rows.KeepOnlyScopes();
+                store.Device.Initialize();
+                store.Rows.DropUnlistedScopes();
                 store.Edits.DropReached();
                 return true;
             });
@@ -66,7 +66,7 @@ Scopes = scopes;
     public async Task<T> ReadAsync<T>(Func<T> read, CancellationToken cancellation)
     {
         // SQLite blocks, and the caller may be the thread of a user interface.
-        await _turn.WaitAsync(cancellation).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        await _gate.WaitAsync(cancellation).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         try
         {
             ObjectDisposedException.ThrowIf(_isClosed, typeof(LocalReplica));
@@ -74,7 +74,7 @@ Scopes = scopes;
         }
         finally
         {
-            _turn.Release();
+            _gate.Release();
         }
     }
 
@@ -104,7 +104,7 @@ Scopes = scopes;
         cancellation);
 
     /// <summary>Stores a cluster's response, unless the device has left that history in the meantime.</summary>
-    public Task WriteInAsync(string history, Action write, CancellationToken cancellation) => WriteAsync(
+    public Task WriteIfInHistoryAsync(string history, Action write, CancellationToken cancellation) => WriteAsync(
         () =>
         {
             if (Device.History == history)
@@ -117,7 +117,7 @@ Scopes = scopes;
     /// <summary>
     /// Leaves a history that the cluster no longer has. No revision that the device knows means anything now.
     /// </summary>
-    public Task LeaveAsync(string history, CancellationToken cancellation) => WriteInAsync(
+    public Task LeaveHistoryAsync(string history, CancellationToken cancellation) => WriteIfInHistoryAsync(
         history,
         () =>
         {
@@ -129,7 +129,7 @@ Scopes = scopes;
 
     public async ValueTask DisposeAsync()
     {
-        await _turn.WaitAsync().ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        await _gate.WaitAsync().ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         try
         {
             _isClosed = true;
@@ -137,7 +137,7 @@ Scopes = scopes;
         }
         finally
         {
-            _turn.Release();
+            _gate.Release();
         }
     }
 

@@ -6,17 +6,17 @@ namespace RaftCluster.Replica.Storage;
 internal sealed record PendingWrite(long Seq, string Id, bool Wins, int Count, byte[] Rows);
 
 /// <summary>The device's writes: pending (state 0), applied (1) or rejected (2).</summary>
-internal sealed class Outbox(SqliteFile file, OwnEdits edits)
+internal sealed class Outbox(SqliteFile file, LocalEdits edits)
 {
-    public const int MostRows = 1000;
+    public const int MaxRows = 1000;
 
     /// <summary>The maximum size of an upload, in bytes.</summary>
-    public const int LongestUpload = 4 << 20;
+    public const int MaxUploadLength = 4 << 20;
 
     /// <summary>An upper bound on the JSON overhead of an upload, and of each write in it.</summary>
     public const int Envelope = 128;
 
-    public const int LongestWrite = LongestUpload - (2 * Envelope);
+    public const int MaxWriteLength = MaxUploadLength - (2 * Envelope);
 
     private int _counted;
     private volatile int _pending;
@@ -53,7 +53,7 @@ internal sealed class Outbox(SqliteFile file, OwnEdits edits)
             row.GetInt64(0), row.GetString(1), row.GetBoolean(2), row.GetInt32(3), (byte[])row[4]));
 
     /// <summary>Marks writes as rejected, and removes their edits from the rows.</summary>
-    public void Refuse(List<(long Write, Refusal Why)> writes)
+    public void Reject(List<(long Write, Refusal Why)> writes)
     {
         foreach (var (write, why) in writes)
         {
@@ -64,7 +64,7 @@ internal sealed class Outbox(SqliteFile file, OwnEdits edits)
         Count();
     }
 
-    public List<(long Write, Refusal Why, List<ReplicaChange> Changes)> Refused() =>
+    public List<(long Write, Refusal Why, List<ReplicaChange> Changes)> Rejected() =>
     [
         .. file.Query("SELECT seq, refusal, rows FROM writes WHERE state = 2 ORDER BY seq").Select(static row =>
         {

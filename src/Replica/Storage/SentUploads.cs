@@ -9,21 +9,21 @@ internal readonly record struct LastUpload(long Number, string? Hash);
 /// Packs pending writes into numbered uploads. It remembers acknowledged uploads for seven days, to find out which
 /// writes a restored cluster has lost.
 /// </summary>
-internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox outbox, OwnEdits edits)
+internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox outbox, LocalEdits edits)
 {
-    private static readonly TimeSpan _kept = TimeSpan.FromDays(7);
+    private static readonly TimeSpan _retention = TimeSpan.FromDays(7);
 
     /// <summary>The ids under which the kept uploads were sent.</summary>
     public List<string> DeviceIds() =>
         [.. file.Query("SELECT DISTINCT device FROM uploads").Select(static row => row.GetString(0))];
 
     /// <summary>The upload that lacks a response, or else a new one; null if no write is pending.</summary>
-    public OpenUpload? Next(int mostWrites, int mostBytes) => FindOpen() ?? Pack(mostWrites, mostBytes);
+    public OpenUpload? Next(int maxWrites, int maxBytes) => FindOpen() ?? Pack(maxWrites, maxBytes);
 
     /// <summary>
     /// Records that the cluster applied an upload's cancellation, so that its writes can be packed again.
     /// </summary>
-    public void NoteCancelled(OpenUpload upload, DateTimeOffset now)
+    public void RecordCancelled(OpenUpload upload, DateTimeOffset now)
     {
         file.Run("UPDATE writes SET upload = NULL WHERE state = 0 AND upload = $1", upload.Seq);
         file.Run(
@@ -31,17 +31,17 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
             upload.Seq,
             now.ToUnixTimeSeconds(),
             OpenUpload.HashOf(upload.Cancellation));
-        device.NoteAnswered(upload.Number);
+        device.RecordAcknowledged(upload.Number);
     }
 
-    public void NoteAnswer(OpenUpload upload, long revision, Dictionary<string, Refusal> refused, DateTimeOffset now)
+    public void RecordResponse(OpenUpload upload, long revision, Dictionary<string, Refusal> rejected, DateTimeOffset now)
     {
         var writes = WritesOf(upload);
-        outbox.Refuse(
-            [.. writes.Where(write => refused.ContainsKey(write.Id)).Select(write => (write.Seq, refused[write.Id]))]);
+        outbox.Reject(
+            [.. writes.Where(write => rejected.ContainsKey(write.Id)).Select(write => (write.Seq, rejected[write.Id]))]);
         file.Run("UPDATE writes SET state = 1 WHERE state = 0 AND upload = $1", upload.Seq);
         edits.Confirm(writes[0].Seq, writes[^1].Seq, revision);
-        device.NoteAnswered(upload.Number);
+        device.RecordAcknowledged(upload.Number);
         outbox.Count();
 
         file.Run(
@@ -49,7 +49,7 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
             DELETE FROM writes WHERE state = 1 AND upload IN (SELECT seq FROM uploads WHERE answered < $1);
             DELETE FROM uploads WHERE answered < $1
             """,
-            (now - _kept).ToUnixTimeSeconds());
+            (now - _retention).ToUnixTimeSeconds());
         file.Run("UPDATE uploads SET answered = $2, body = NULL WHERE seq = $1", upload.Seq, now.ToUnixTimeSeconds());
     }
 
@@ -63,7 +63,7 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
             upload.Seq);
         if (writes is [var only])
         {
-            outbox.Refuse([(only.Seq, why)]);
+            outbox.Reject([(only.Seq, why)]);
         }
 
         return writes.Count;
@@ -76,10 +76,10 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
     /// <param name="mayBeApplied">Whether the cluster may have them.</param>
     public void Abandon(bool mayBeApplied)
     {
-        RefuseOutOfStep(
+        RejectOutOfStep(
             file.Query("SELECT seq FROM writes WHERE state = 0").Select(static row => row.GetInt64(0)), mayBeApplied);
         file.Run("DELETE FROM uploads WHERE answered IS NULL");
-        device.TakeNewId();
+        device.AssignNewId();
     }
 
     /// <summary>Rejects the writes that a new history lacks.</summary>
@@ -89,32 +89,32 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
     {
         if (FindOpen() is { } open && open.WasCancelled(known.GetValueOrDefault(open.Device)))
         {
-            NoteCancelled(open, now);
+            RecordCancelled(open, now);
         }
 
         foreach (var (id, last) in known)
         {
             // If the last upload came from another copy of the file, there is no way to tell which earlier ones were
             // this file's.
-            var isOwn = file.Value(
+            var isFromThisFile = file.Value(
                 "SELECT 1 FROM uploads WHERE device = $1 AND number = $2 AND hash = $3", id, last.Number,
                 last.Hash) is 1L;
-            var certain = isOwn ? last.Number : 0;
+            var certain = isFromThisFile ? last.Number : 0;
             const string Lost = "FROM uploads WHERE device = $1 AND number > $2 AND answered IS NOT NULL";
             var lost = file
                 .Query($"SELECT seq FROM writes WHERE state = 1 AND upload IN (SELECT seq {Lost})", id, certain)
                 .Select(static row => row.GetInt64(0));
 
             // A cluster that knows nothing of the id may be another site, which has the writes from this one.
-            RefuseOutOfStep(lost, mayBeApplied: !isOwn);
+            RejectOutOfStep(lost, mayBeApplied: !isFromThisFile);
             file.Run($"DELETE {Lost}", id, certain);
             if (id == device.Id && (certain != last.Number || certain < device.Number))
             {
-                Abandon(mayBeApplied: !isOwn);
+                Abandon(mayBeApplied: !isFromThisFile);
             }
         }
 
-        device.NoteChecked();
+        device.RecordChecked();
     }
 
     private OpenUpload? FindOpen() => file
@@ -126,14 +126,14 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
             new OpenUpload(row.GetInt64(0), row.GetString(1), row.GetInt64(2), row.GetInt32(3), (byte[])row[4]))
         .FirstOrDefault();
 
-    private OpenUpload? Pack(int mostWrites, int mostBytes)
+    private OpenUpload? Pack(int maxWrites, int maxBytes)
     {
         // Always include the first write, however large, because a write can't be split.
         var rows = 0;
 var bytes = (long)Outbox.Envelope;
-        var writes = outbox.Unsent().Take(mostWrites).TakeWhile((write, at) =>
-            (rows += write.Count) <= Outbox.MostRows
-            && ((bytes += Outbox.Envelope + write.Rows.Length) <= mostBytes || at == 0)).ToList();
+        var writes = outbox.Unsent().Take(maxWrites).TakeWhile((write, at) =>
+            (rows += write.Count) <= Outbox.MaxRows
+            && ((bytes += Outbox.Envelope + write.Rows.Length) <= maxBytes || at == 0)).ToList();
         if (writes.Count == 0)
         {
             return null;
@@ -158,6 +158,6 @@ var bytes = (long)Outbox.Envelope;
             .Select(static row => (row.GetInt64(0), row.GetString(1))),
     ];
 
-    private void RefuseOutOfStep(IEnumerable<long> writes, bool mayBeApplied) =>
-        outbox.Refuse([.. writes.Select(write => (write, mayBeApplied ? Refusal.Uncertain : Refusal.Undone))]);
+    private void RejectOutOfStep(IEnumerable<long> writes, bool mayBeApplied) =>
+        outbox.Reject([.. writes.Select(write => (write, mayBeApplied ? Refusal.Uncertain : Refusal.Undone))]);
 }

@@ -9,7 +9,7 @@ internal sealed class SqliteFile : IDisposable
     public const int Format = 1;
 
     /// <summary>The file's <c>application_id</c>: "RaCl".</summary>
-    private const int Mark = 0x5261436C;
+    private const int ApplicationId = 0x5261436C;
 
     private const int Busy = 5;
 
@@ -65,7 +65,7 @@ internal sealed class SqliteFile : IDisposable
         var file = new SqliteFile(path);
         try
         {
-            file.Begin(path);
+            file.Initialize(path);
             return file;
         }
         catch (SqliteException failure)
@@ -133,14 +133,14 @@ internal sealed class SqliteFile : IDisposable
         _connection.Dispose();
     }
 
-    private void Begin(string path)
+    private void Initialize(string path)
     {
         _connection.Open();
 
         // The lock stays until the file is closed, and keeps a second process out.
         Run("PRAGMA locking_mode = EXCLUSIVE");
         var isNew = Value("SELECT count(*) FROM sqlite_schema") is 0L;
-        if (!isNew && Value("PRAGMA application_id") is not (long)Mark)
+        if (!isNew && Value("PRAGMA application_id") is not (long)ApplicationId)
         {
             throw new IOException($"{path} is another program's database: a replica needs a file of its own.");
         }
@@ -154,7 +154,7 @@ internal sealed class SqliteFile : IDisposable
         Run("PRAGMA journal_size_limit = 8388608; BEGIN EXCLUSIVE");
         if (isNew)
         {
-            Run($"{Tables} PRAGMA application_id = {Mark}; PRAGMA user_version = {Format}");
+            Run($"{Tables} PRAGMA application_id = {ApplicationId}; PRAGMA user_version = {Format}");
         }
 
         Run($"{ListingTables} {TemporaryTables} COMMIT");

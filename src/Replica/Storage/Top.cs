@@ -35,13 +35,13 @@ internal sealed record Top(string? Changed, byte[]? Value)
         }
 
         var changed = Changed is null ? null : TextOf(NamesIn(Changed).Union(NamesIn(later.Changed)));
-        return new Top(changed, later.Over(Value));
+        return new Top(changed, later.ApplyTo(Value));
     }
 
     /// <summary>Applies the overlay to the cluster's row.</summary>
-    public byte[]? Over(byte[]? row) => row is null || Changed is null
+    public byte[]? ApplyTo(byte[]? row) => row is null || Changed is null
         ? Value
-        : new RowJson(row).Take(NamesIn(Changed), new RowJson(Value)).ToBytes();
+        : new RowJson(row).CopyColumns(NamesIn(Changed), new RowJson(Value)).ToBytes();
 
     private static List<string> NamesIn(string text)
     {

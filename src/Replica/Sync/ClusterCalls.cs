@@ -14,36 +14,36 @@ namespace RaftCluster.Replica.Sync;
 internal sealed class ClusterCalls(RaftClusterClient client)
 {
     /// <summary>Whether a node rejected a request because it has another history.</summary>
-    public static bool IsOfOtherHistory(RaftClusterException refused) =>
-        refused.Problem is { Code: "malformed", Field: "Raft-Session" };
+    public static bool IsOfOtherHistory(RaftClusterException rejected) =>
+        rejected.Problem is { Code: "malformed", Field: "Raft-Session" };
 
     /// <summary>Reads a table's columns, linearizably.</summary>
     /// <returns>The columns for a <see cref="TableShape"/>, the read's revision, and a token of its history.</returns>
     public async Task<(string Columns, long Revision, string History)> ReadTableAsync(
         string table, string? history, CancellationToken cancellation)
     {
-        var answer = await client.SendForReplicaAsync(Get("replica.table", PathOf(table), history), cancellation);
-        var revision = answer.Headers.Revision ?? throw Requests.Malformed("Raft-Revision");
-        var columns = answer.Status == HttpStatusCode.NotFound
+        var response = await client.SendForReplicaAsync(Get("replica.table", PathOf(table), history), cancellation);
+        var revision = response.Headers.Revision ?? throw Requests.Malformed("Raft-Revision");
+        var columns = response.Status == HttpStatusCode.NotFound
             ? TableShape.Absent
-            : Read(answer, json => TableShape.TextOf(json, answer.Headers.ETag));
-        return (columns, revision, HistoryOf(answer));
+            : Read(response, json => TableShape.TextOf(json, response.Headers.ETag));
+        return (columns, revision, HistoryOf(response));
     }
 
     /// <summary>Reads a page of rows as they were at a revision.</summary>
     /// <returns>The rows, where the next page begins, and the response's length.</returns>
-    /// <exception cref="AnswerTooLongException">The page has several rows, and is too long to be read.</exception>
+    /// <exception cref="ResponseTooLongException">The page has several rows, and is too long to be read.</exception>
     public async Task<(List<SentRow> Rows, string? Next, int Bytes)> ListAsync(
         Listing listing, RangeQuery query, string? after, CancellationToken cancellation)
     {
         var target = RangeTarget.Page($"{PathOf(listing.Table)}/rows", query, after, listing.Revision);
         var call = Get("replica.list", target, listing.History) with
         {
-            LongestAnswer = query.PageSize > 1 ? PageSizes.LongestAnswer : null,
+            MaxResponse = query.PageSize > 1 ? PageSizes.MaxResponseLength : null,
         };
-        var answer = await client.SendForReplicaAsync(call, cancellation);
-        var (rows, next) = Read(answer, json => PageOf(json, query.KeysOnly));
-        return (rows, next, answer.Body.Length);
+        var response = await client.SendForReplicaAsync(call, cancellation);
+        var (rows, next) = Read(response, json => PageOf(json, query.KeysOnly));
+        return (rows, next, response.Body.Length);
     }
 
     /// <summary>
@@ -57,14 +57,14 @@ internal sealed class ClusterCalls(RaftClusterClient client)
         var call = Get("replica.changes", query.Target(from), history) with
         {
             Headers = [("Accept", "application/json"), ("Raft-Wait", WireNames.Of(wait))],
-            StatesWait = false,
+            SendsWaitHeader = false,
             PrefersLeader = wait == TimeSpan.Zero,
-            Patience = wait == TimeSpan.Zero ? null : 2 * wait,
+            Timeout = wait == TimeSpan.Zero ? null : 2 * wait,
         };
-        var answer = await client.SendForReplicaAsync(call, cancellation);
-        return answer.Status == HttpStatusCode.NoContent
-            ? ([], (answer.Headers.Revision ?? throw Requests.Malformed("Raft-Revision")) + 1)
-            : Read(answer, static json => (ChangesOf(json), json.GetProperty("next").GetInt64()));
+        var response = await client.SendForReplicaAsync(call, cancellation);
+        return response.Status == HttpStatusCode.NoContent
+            ? ([], (response.Headers.Revision ?? throw Requests.Malformed("Raft-Revision")) + 1)
+            : Read(response, static json => (ChangesOf(json), json.GetProperty("next").GetInt64()));
     }
 
     /// <returns>The upload's revision, and its rejected writes by their ids.</returns>
@@ -91,9 +91,9 @@ internal sealed class ClusterCalls(RaftClusterClient client)
         {
             await PostAsync(Encoding.ASCII.GetBytes(body), history, cancellation);
         }
-        catch (RaftClusterException refused) when (refused.Problem is { Code: Refusal.OutOfStepCode, Number: { } last })
+        catch (RaftClusterException rejected) when (rejected.Problem is { Code: Refusal.OutOfStepCode, Number: { } last })
         {
-            return new LastUpload(last, refused.Problem.Hash);
+            return new LastUpload(last, rejected.Problem.Hash);
         }
 
         throw Requests.Malformed("the number of the device's last upload");
@@ -106,25 +106,25 @@ internal sealed class ClusterCalls(RaftClusterClient client)
         Name = name,
         Session = history,
         PrefersLeader = true,
-        OutlastsPatience = true,
+        OutlastsTimeout = true,
     };
 
-    private static string HistoryOf(Attempt.Answered answer) =>
-        answer.Headers.Session ?? throw Requests.Malformed("Raft-Session");
+    private static string HistoryOf(Attempt.Answered response) =>
+        response.Headers.Session ?? throw Requests.Malformed("Raft-Session");
 
     /// <summary>
     /// Parses a response. A captive portal's login page also has status 200, and must not be accepted.
     /// </summary>
-    private static T Read<T>(Attempt.Answered answer, Func<JsonElement, T> read)
+    private static T Read<T>(Attempt.Answered response, Func<JsonElement, T> read)
     {
-        if (answer.Status != HttpStatusCode.OK)
+        if (response.Status != HttpStatusCode.OK)
         {
-            throw new RaftClusterException(answer.Failure, endpoint: null);
+            throw new RaftClusterException(response.Failure, endpoint: null);
         }
 
         try
         {
-            using var json = RowJson.Parse(answer.Body);
+            using var json = RowJson.Parse(response.Body);
             return read(json.RootElement);
         }
         catch (Exception other) when (other is JsonException or KeyNotFoundException or InvalidOperationException)
@@ -167,7 +167,7 @@ internal sealed class ClusterCalls(RaftClusterClient client)
                 PrefersLeader = true,
                 AdvancesSession = true,
                 IsRepeatable = true,
-                OutlastsPatience = true,
+                OutlastsTimeout = true,
             },
             cancellation);
 }

@@ -10,14 +10,14 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
 #pragma warning restore CA1001
 {
     /// <summary>How often one call restarts because its history or revision is gone.</summary>
-    private const int MostRestarts = 5;
+    private const int MaxRestarts = 5;
 
     /// <summary>
     /// A batch of the feed can't be made smaller, so after this many failed transfers the scope is listed instead.
     /// </summary>
     private const int MaximumBrokenBatches = 2;
 
-    private readonly SemaphoreSlim _turn = new(1);
+    private readonly SemaphoreSlim _gate = new(1);
 
     /// <summary>The listing that a failure has interrupted; null for none.</summary>
     private Listing? _listing;
@@ -29,7 +29,7 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
     /// <summary>Brings the rows up to the revision of a linearizable read.</summary>
     public async Task CatchUpAsync(CancellationToken cancellation)
     {
-        await _turn.WaitAsync(cancellation);
+        await _gate.WaitAsync(cancellation);
         try
         {
             for (var restarts = 0; ;)
@@ -42,21 +42,21 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
                         return;
                     }
                 }
-                catch (RaftClusterException refused) when (refused.Code == "compacted" && restarts++ < MostRestarts)
+                catch (RaftClusterException rejected) when (rejected.Code == "compacted" && restarts++ < MaxRestarts)
                 {
                     // The rows are listed at a newer revision.
                     _listing = null;
                 }
-                catch (RaftClusterException refused)
-                    when (history is not null && ClusterCalls.IsOfOtherHistory(refused) && restarts++ < MostRestarts)
+                catch (RaftClusterException rejected)
+                    when (history is not null && ClusterCalls.IsOfOtherHistory(rejected) && restarts++ < MaxRestarts)
                 {
-                    await store.LeaveAsync(history, cancellation);
+                    await store.LeaveHistoryAsync(history, cancellation);
                 }
             }
         }
         finally
         {
-            _turn.Release();
+            _gate.Release();
         }
     }
 
@@ -69,8 +69,8 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
         {
             return history is not null && next is { } from && !await PullAsync(history, from, wait, cancellation);
         }
-        catch (RaftClusterException refused)
-            when (refused.Code == "compacted" || ClusterCalls.IsOfOtherHistory(refused))
+        catch (RaftClusterException rejected)
+            when (rejected.Code == "compacted" || ClusterCalls.IsOfOtherHistory(rejected))
         {
             return false;
         }
@@ -129,12 +129,12 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
             await PullAsync(history, from, TimeSpan.Zero, cancellation);
             _brokenBatches = 0;
         }
-        catch (Exception failure) when (failure is not SqliteException && PieceSize.IsBrokenTransfer(failure))
+        catch (Exception failure) when (failure is not SqliteException && TransferSize.IsBrokenTransfer(failure))
         {
             if (++_brokenBatches >= MaximumBrokenBatches)
             {
                 _brokenBatches = 0;
-                await store.WriteInAsync(history, () => store.Rows.LoseCursor(scope, from), cancellation);
+                await store.WriteIfInHistoryAsync(history, () => store.Rows.ClearCursor(scope, from), cancellation);
             }
 
             throw;
@@ -147,20 +147,20 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
         try
         {
             var (changes, next) = await cluster.FollowAsync(scope, from, history, wait, cancellation);
-            var isStrange = false;
-            await store.WriteInAsync(
+            var isMismatch = false;
+            await store.WriteIfInHistoryAsync(
                 history,
                 () =>
                 {
-                    isStrange = store.Rows.Follow(scope, from, changes, next);
+                    isMismatch = store.Rows.ApplyChanges(scope, from, changes, next);
                     store.Edits.DropReached();
                 },
                 cancellation);
-            return isStrange;
+            return isMismatch;
         }
-        catch (RaftClusterException refused) when (refused.Code == "compacted")
+        catch (RaftClusterException rejected) when (rejected.Code == "compacted")
         {
-            await store.WriteInAsync(history, () => store.Rows.LoseCursor(scope, from), cancellation);
+            await store.WriteIfInHistoryAsync(history, () => store.Rows.ClearCursor(scope, from), cancellation);
             throw;
         }
     }

@@ -19,17 +19,17 @@ internal sealed class Listing(
     /// <summary>
     /// Changed rows are fetched in one request if fewer than this many unchanged rows are between them.
     /// </summary>
-    private const int LongestGap = 32;
+    private const int MaxGap = 32;
 
     private const int FirstPageRows = 256;
     private const int MaximumPageRows = 100_000;
 
-    private readonly PieceSize _size = new(1 << 20);
+    private readonly TransferSize _size = new(1 << 20);
 
     /// <summary>The ranges whose rows are still to be fetched, in order.</summary>
     private readonly LinkedList<RangeQuery> _ranges = [];
 
-    private bool _hasBegun;
+    private bool _hasStarted;
     private bool _compares;
 
     /// <summary>The continuation token of the first range; null at its start.</summary>
@@ -37,7 +37,7 @@ internal sealed class Listing(
     private int _pageRows = FirstPageRows;
 
     /// <summary>The number of unchanged keys listed since the last changed one.</summary>
-    private int _gap = LongestGap;
+    private int _gap = MaxGap;
 
     public string Table => scope.Table;
 
@@ -47,17 +47,17 @@ internal sealed class Listing(
 
     public string Columns => columns;
 
-    private RangeQuery WholeScope => new() { Prefix = scope.Prefix.Length > 0 ? scope.Prefix : null };
+    private RangeQuery EntireScope => new() { Prefix = scope.Prefix.Length > 0 ? scope.Prefix : null };
 
     /// <summary>Resumes a listing after the pages that are staged in the file.</summary>
     public static Listing Resume(DeviceStore store, ClusterCalls cluster, Scope scope, ListingProgress progress)
     {
         var listing = new Listing(store, cluster, scope, progress.History, progress.Revision, progress.Columns)
         {
-            _hasBegun = true,
+            _hasStarted = true,
             _after = progress.After,
         };
-        listing._ranges.AddLast(listing.WholeScope);
+        listing._ranges.AddLast(listing.EntireScope);
         return listing;
     }
 
@@ -65,7 +65,7 @@ internal sealed class Listing(
     /// <param name="cancellation">Cancels the listing, leaving the rows unchanged.</param>
     public async Task RunAsync(CancellationToken cancellation)
     {
-        if (!_hasBegun)
+        if (!_hasStarted)
         {
             await BeginAsync(cancellation);
         }
@@ -80,7 +80,7 @@ internal sealed class Listing(
             }
         }
 
-        await store.WriteInAsync(
+        await store.WriteIfInHistoryAsync(
             history,
             () =>
             {
@@ -102,10 +102,10 @@ internal sealed class Listing(
             cancellation);
         if (columns != TableShape.Absent)
         {
-            _ranges.AddLast(WholeScope with { KeysOnly = _compares });
+            _ranges.AddLast(EntireScope with { KeysOnly = _compares });
         }
 
-        _hasBegun = true;
+        _hasStarted = true;
     }
 
     private async Task FetchAsync(RangeQuery range, CancellationToken cancellation)
@@ -144,11 +144,11 @@ internal sealed class Listing(
                 _pageRows = (int)Math.Clamp(fitting, 1, Math.Min(MaximumPageRows, 8L * _pageRows));
                 return (rows, next);
             }
-            catch (AnswerTooLongException)
+            catch (ResponseTooLongException)
             {
                 _pageRows = Math.Max(1, _pageRows / 16);
             }
-            catch (Exception failure) when (PieceSize.IsBrokenTransfer(failure))
+            catch (Exception failure) when (TransferSize.IsBrokenTransfer(failure))
             {
                 _size.Shrink(_size.Bytes);
                 _pageRows = Math.Max(1, _pageRows / 4);
@@ -159,7 +159,7 @@ internal sealed class Listing(
 
     private async Task StageAsync(List<SentRow> rows, bool areKeys, string? next, CancellationToken cancellation)
     {
-        var isGood = await store.WriteAsync(
+        var isUnchanged = await store.WriteAsync(
             () =>
             {
                 store.Rows.Stage(scope, rows);
@@ -171,17 +171,17 @@ internal sealed class Listing(
                 return areKeys ? rows.ConvertAll(row => store.Rows.Has(scope.Table, row)) : [];
             },
             cancellation);
-        for (var at = 0; at < isGood.Count; at++)
+        for (var at = 0; at < isUnchanged.Count; at++)
         {
-            Compare(rows[at].Key, isGood[at]);
+            Compare(rows[at].Key, isUnchanged[at]);
         }
 
         _after = next;
     }
 
-    private void Compare(string key, bool isGood)
+    private void Compare(string key, bool isUnchanged)
     {
-        if (isGood)
+        if (isUnchanged)
         {
             _gap++;
             return;
@@ -189,7 +189,7 @@ internal sealed class Listing(
 
         // No key has a NUL, so this is the first one that can follow.
         var end = $"{key}\u0001";
-        if (_gap < LongestGap)
+        if (_gap < MaxGap)
         {
             _ranges.Last!.Value = _ranges.Last.Value with { End = end };
         }

@@ -18,7 +18,7 @@ internal sealed class Synchronizer : IAsyncDisposable
     private static readonly TimeSpan _checkEvery = TimeSpan.FromSeconds(15);
 
     private static readonly TimeSpan _firstPause = TimeSpan.FromMilliseconds(250);
-    private static readonly TimeSpan _longestPause = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _maxPause = TimeSpan.FromSeconds(5);
 
     private readonly DeviceStore _store;
     private readonly TimeProvider _time;
@@ -81,7 +81,7 @@ var download = CatchUpAsync(either.Token);
     }
 
     private Task PushAsync(CancellationToken cancellation) =>
-        NoteAsync(_downloads.Length, _uploader.PushAsync(cancellation), cancellation);
+        TrackErrorAsync(_downloads.Length, _uploader.PushAsync(cancellation), cancellation);
 
     private Task CatchUpAsync(CancellationToken cancellation) =>
         Task.WhenAll(_downloads.Select((_, scope) => CatchUpAsync(scope, cancellation)));
@@ -89,14 +89,14 @@ var download = CatchUpAsync(either.Token);
     private async Task CatchUpAsync(int scope, CancellationToken cancellation)
     {
         var began = _time.GetUtcNow();
-        await NoteAsync(scope, _downloads[scope].CatchUpAsync(cancellation), cancellation);
+        await TrackErrorAsync(scope, _downloads[scope].CatchUpAsync(cancellation), cancellation);
         await _store.WriteAsync(
             () =>
             {
                 _caughtUp[scope] = began;
                 if (Array.TrueForAll(_caughtUp, static time => time is not null))
                 {
-                    _store.Device.NoteSynced(_caughtUp.Min()!.Value);
+                    _store.Device.RecordSynced(_caughtUp.Min()!.Value);
                 }
             },
             cancellation);
@@ -116,25 +116,25 @@ var download = CatchUpAsync(either.Token);
         await CatchUpAsync(scope, end);
         for (var began = _time.GetTimestamp(); _time.GetElapsedTime(began) < _checkEvery;)
         {
-            var goesOn = _downloads[scope].FollowAsync(_longPoll, end);
-            await NoteAsync(scope, goesOn, end);
-            if (!await goesOn)
+            var canContinue = _downloads[scope].FollowAsync(_longPoll, end);
+            await TrackErrorAsync(scope, canContinue, end);
+            if (!await canContinue)
             {
                 return;
             }
         }
     }
 
-    private async Task NoteAsync(int place, Task work, CancellationToken cancellation)
+    private async Task TrackErrorAsync(int index, Task work, CancellationToken cancellation)
     {
         try
         {
             await work;
-            _errors[place] = null;
+            _errors[index] = null;
         }
         catch (Exception failure) when (!cancellation.IsCancellationRequested)
         {
-            _errors[place] = failure;
+            _errors[index] = failure;
             throw;
         }
     }
@@ -151,7 +151,7 @@ var download = CatchUpAsync(either.Token);
             }
             catch (Exception)
             {
-                var pause = Backoff.Of(failures, _firstPause, _longestPause, Random.Shared.NextDouble());
+                var pause = Backoff.Of(failures, _firstPause, _maxPause, Random.Shared.NextDouble());
                 failures = Math.Min(failures + 1, 16);
                 await Task.Delay(pause, _time, _end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }

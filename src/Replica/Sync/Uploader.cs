@@ -9,11 +9,11 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
 #pragma warning restore CA1001
 {
     /// <summary>More histories in one call mean that the endpoints are of different clusters.</summary>
-    private const int MostHistories = 5;
+    private const int MaxHistories = 5;
 
-    private readonly SemaphoreSlim _turn = new(1);
-    private readonly PieceSize _size = new(Outbox.LongestUpload);
-    private int _mostWrites = Outbox.MostRows;
+    private readonly SemaphoreSlim _gate = new(1);
+    private readonly TransferSize _size = new(Outbox.MaxUploadLength);
+    private int _maxWrites = Outbox.MaxRows;
 
     /// <summary>
     /// Uploads until all earlier writes are applied or rejected. In a new history, first finds out which writes it
@@ -22,7 +22,7 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
     public async Task PushAsync(CancellationToken cancellation)
     {
         var newest = await store.ReadAsync(() => store.Outbox.Newest, cancellation);
-        await _turn.WaitAsync(cancellation);
+        await _gate.WaitAsync(cancellation);
         try
         {
             for (var histories = 0; ;)
@@ -47,20 +47,20 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
                     await (isChecked ? SendAsync(history, cancellation) : CheckAsync(history, cancellation));
                 }
                 catch (RaftClusterException failed)
-                    when (ClusterCalls.IsOfOtherHistory(RefusalIn(failed)) && histories++ < MostHistories)
+                    when (ClusterCalls.IsOfOtherHistory(RejectionIn(failed)) && histories++ < MaxHistories)
                 {
-                    await store.LeaveAsync(history, cancellation);
+                    await store.LeaveHistoryAsync(history, cancellation);
                 }
             }
         }
         finally
         {
-            _turn.Release();
+            _gate.Release();
         }
     }
 
     /// <summary>Returns the last response's error, unwrapping it if an earlier attempt's outcome was unknown.</summary>
-    private static RaftClusterException RefusalIn(RaftClusterException failed) =>
+    private static RaftClusterException RejectionIn(RaftClusterException failed) =>
         failed is OutcomeUnknownException { InnerException: RaftClusterException inner } ? inner : failed;
 
     /// <summary>
@@ -77,12 +77,12 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
             known[id] = await cluster.ReadLastUploadAsync(id, history, cancellation);
         }
 
-        await store.WriteInAsync(history, () => store.Uploads.Reconcile(known, time.GetUtcNow()), cancellation);
+        await store.WriteIfInHistoryAsync(history, () => store.Uploads.Reconcile(known, time.GetUtcNow()), cancellation);
     }
 
     private async Task SendAsync(string history, CancellationToken cancellation)
     {
-        if (await store.WriteAsync(() => store.Uploads.Next(_mostWrites, _size.Bytes), cancellation)
+        if (await store.WriteAsync(() => store.Uploads.Next(_maxWrites, _size.Bytes), cancellation)
             is not { } upload)
         {
             return;
@@ -97,31 +97,31 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
         Action conclude;
         try
         {
-            var (revision, refused) = await cluster.UploadAsync(upload.Body, history, cancellation);
-            conclude = () => store.Uploads.NoteAnswer(upload, revision, refused, time.GetUtcNow());
-            _mostWrites = Math.Min(Outbox.MostRows, _mostWrites + 1 + (_mostWrites / 2));
+            var (revision, rejected) = await cluster.UploadAsync(upload.Body, history, cancellation);
+            conclude = () => store.Uploads.RecordResponse(upload, revision, rejected, time.GetUtcNow());
+            _maxWrites = Math.Min(Outbox.MaxRows, _maxWrites + 1 + (_maxWrites / 2));
             _size.Grow();
         }
         catch (RaftClusterException failed) when (failed.Code == Refusal.OutOfStepCode)
         {
             // The response to its cancellation may have been lost.
             conclude = upload.WasCancelled(new LastUpload(failed.Problem!.Number ?? 0, failed.Problem.Hash))
-                ? () => store.Uploads.NoteCancelled(upload, time.GetUtcNow())
+                ? () => store.Uploads.RecordCancelled(upload, time.GetUtcNow())
                 : () => store.Uploads.Abandon(mayBeApplied: true);
         }
         catch (RaftClusterException failed) when (failed.Problem is { } problem && IsUnreadable(problem))
         {
             // Halving finds the one write that is the cause, and lets the others pass.
             var why = new Refusal(problem.Code ?? "too-large", problem.Detail, null, []);
-            conclude = () => _mostWrites = Math.Max(1, store.Uploads.Unpack(upload, why) / 2);
+            conclude = () => _maxWrites = Math.Max(1, store.Uploads.Unpack(upload, why) / 2);
         }
-        catch (Exception failure) when (PieceSize.IsBrokenTransfer(failure))
+        catch (Exception failure) when (TransferSize.IsBrokenTransfer(failure))
         {
             _size.Shrink(upload.Body.Length);
             throw;
         }
 
-        await store.WriteInAsync(history, conclude, cancellation);
+        await store.WriteIfInHistoryAsync(history, conclude, cancellation);
     }
 
     /// <summary>
@@ -142,7 +142,7 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
             return false;
         }
 
-        await store.WriteInAsync(history, () => store.Uploads.NoteCancelled(upload, time.GetUtcNow()), cancellation);
+        await store.WriteIfInHistoryAsync(history, () => store.Uploads.RecordCancelled(upload, time.GetUtcNow()), cancellation);
         return true;
     }
 }

@@ -31,7 +31,7 @@ public readonly record struct CopyValue(long Created, uint Writes, long TtlMs, R
     /// <summary>
     /// When its expiry was last changed, or set by an earlier write, in microseconds since 1970; otherwise 0.
     /// </summary>
-    public long Moved { get; init; }
+    public long ExpiryChangedAt { get; init; }
 
     /// <summary>
     /// When a version with this content and stamp time expires, in microseconds since 1970; null for never.
@@ -42,19 +42,19 @@ public readonly record struct CopyValue(long Created, uint Writes, long TtlMs, R
     /// Returns a copy that expires at <paramref name="expiry"/> (null for never), for a version with the stamp time
     /// <paramref name="time"/>.
     /// </summary>
-    public CopyValue Until(long? expiry, long time) =>
+    public CopyValue WithExpiry(long? expiry, long time) =>
         this with { TtlMs = expiry is not { } end ? 0 : (end - time) / 1000 is not 0 and var ttl ? ttl : 1 };
 
     /// <summary>Writes the content.</summary>
     public byte[] Encode()
     {
-        var kind = Moved != 0 ? IsMoved : TtlMs != 0 ? Expires : (byte)0;
+        var kind = ExpiryChangedAt != 0 ? IsMoved : TtlMs != 0 ? Expires : (byte)0;
         var content = GC.AllocateUninitializedArray<byte>(HeadLength + (8 * kind) + Value.Length);
         var writer = new SpanWriter(content);
         writer.U8(kind);
         if (kind == IsMoved)
         {
-            writer.I64(BinaryPrimitives.ReverseEndianness(Moved));
+            writer.I64(BinaryPrimitives.ReverseEndianness(ExpiryChangedAt));
         }
 
         writer.I64(Created);
@@ -95,7 +95,7 @@ public readonly record struct CopyValue(long Created, uint Writes, long TtlMs, R
             ? 0
             : reader.I64("time to live"), content[reader.Offset..])
         {
-            Moved = moved,
+            ExpiryChangedAt = moved,
         };
     }
 }

@@ -33,7 +33,7 @@ public static class Tombstones
     public static bool IsDead(RowVersions row, long now) => Latest(row.Seen) <= now && !row.Versions.Any(version => IsLive(version, now));
 
     /// <summary>The time of the latest write that was seen; 0 for none.</summary>
-    public static long Latest(Seen seen)
+    public static long Latest(VersionVector seen)
     {
         var latest = 0L;
         foreach (var (_, number) in seen.Origins)
@@ -49,12 +49,12 @@ public static class Tombstones
     /// recreated on the first must not get old columns from the last.
     /// </summary>
     /// <returns>Null when the record has no columns.</returns>
-    public static byte[]? WithoutColumns(ReadOnlyMemory<byte> record) => CopyRecord.Read(record).Merged switch
+    public static byte[]? WithoutColumns(ReadOnlyMemory<byte> record) => ReplicaRecord.Read(record).Merged switch
     {
-        { IsBranched: true, IsThere: true } row =>
-            CopyRecord.Encode(RowVersions.Of(row.WithHeads(static (_, _) => null))),
+        { IsBranched: true, Exists: true } row =>
+            ReplicaRecord.Encode(RowVersions.Of(row.WithHeads(static (_, _) => null))),
         { Columns.IsEmpty: false } row =>
-            CopyRecord.Encode(RowVersions.Of(new MergedRow(row.Seen, [], row.Last, default, MergedRow.None.Columns))),
+            ReplicaRecord.Encode(RowVersions.Of(new MergedRow(row.Seen, [], row.Last, default, MergedRow.None.Columns))),
         _ => null,
     };
 }

@@ -10,28 +10,28 @@ namespace RaftCluster.StateMachine;
 internal sealed class DirectWrites(IRowChanges rows, ChangeList changes, Quotas quotas, SharedTables shared)
 {
     /// <summary>Whether a command can use the fast path. Its row must be the one that was last looked up.</summary>
-    public bool Takes(in TransactionView command, in RowMetadata held) =>
-        held.Lease == 0 && !SystemTables.IsSystem(command.Table) && !shared.Has(command.Table) && command.Kind switch
+    public bool CanApply(in TransactionView command, in RowMetadata current) =>
+        current.Lease == 0 && !SystemTables.IsSystem(command.Table) && !shared.Has(command.Table) && command.Kind switch
         {
-            CommandKind.Put => !quotas.Any || quotas.Fits(rows, held, command),
-            CommandKind.DeleteRange => !rows.HasLeases || !HoldsLeases(command),
+            CommandKind.Put => !quotas.Any || quotas.Fits(rows, current, command),
+            CommandKind.DeleteRange => !rows.HasLeases || !HasLeasedRows(command),
             _ => true,
         };
 
-    /// <summary>Applies a command that <see cref="Takes"/> has accepted.</summary>
+    /// <summary>Applies a command that <see cref="CanApply"/> has accepted.</summary>
     /// <returns>The version that it wrote, or the number of rows that it removed.</returns>
-    public long Apply(in TransactionView command, in RowMetadata held, long revision)
+    public long Apply(in TransactionView command, in RowMetadata current, long revision)
     {
         switch (command.Kind)
         {
             case CommandKind.Put:
-                var after = held.Written(revision);
+                var after = current.AfterWrite(revision);
                 rows.Write(after, command.ContentType, command.Value);
-                changes.Written(held, command.Table, command.Key, command.ContentType, command.Value, lease: 0);
+                changes.AddWrite(current, command.Table, command.Key, command.ContentType, command.Value, lease: 0);
                 return after.Version;
-            case CommandKind.Delete when held.Exists:
+            case CommandKind.Delete when current.Exists:
                 rows.Remove(revision);
-                changes.Deleted(held, command.Table, command.Key);
+                changes.AddDelete(current, command.Table, command.Key);
                 return 1;
             case CommandKind.Delete:
                 return 0;
@@ -40,12 +40,12 @@ internal sealed class DirectWrites(IRowChanges rows, ChangeList changes, Quotas 
         }
     }
 
-    private bool HoldsLeases(in TransactionView range)
+    private bool HasLeasedRows(in TransactionView range)
     {
-        using var walk = rows.Walk(range.Table, range.Start, range.End, descending: false);
-        while (walk.Next())
+        using var iterator = rows.Scan(range.Table, range.Start, range.End, descending: false);
+        while (iterator.Next())
         {
-            if (walk.Held.Lease > 0)
+            if (iterator.Metadata.Lease > 0)
             {
                 return true;
             }

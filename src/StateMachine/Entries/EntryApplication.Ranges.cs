@@ -23,7 +23,7 @@ internal sealed partial class EntryApplication
 
         var table = Encoding.UTF8.GetBytes(clearing.Table);
 var range = clearing.Range;
-        if (_guards.Any && _guards.Missing(table, range.Start.Span, range.End.Span, fences) is { } guard)
+        if (_guards.Any && _guards.FindMissingFence(table, range.Start.Span, range.End.Span, fences) is { } guard)
         {
             return TransactionEvaluation.Fenced(new Overlay(_rows, position), position.Revision, guard);
         }
@@ -32,9 +32,9 @@ var range = clearing.Range;
         {
             // A shared table is cleared row by row, because the other sites must receive each delete.
             var removed = Operation.DeleteRange.Remove(overlay, clearing.Table, range);
-            if (Refuse(position, overlay) is { } refused)
+            if (FindRejection(position, overlay) is { } rejected)
             {
-                return refused;
+                return rejected;
             }
 
             Commit(ref position, overlay);

@@ -6,13 +6,13 @@ namespace RaftCluster.StateMachine;
 /// <content>The checks that can reject a transaction once all of its changes are known.</content>
 internal sealed partial class EntryApplication
 {
-    private Outcome.Failed? Refuse(in AppliedPosition position, Overlay overlay) =>
-        _shared.Any && LocalWrites.Refuse(overlay, _shared) is var (kind, why)
-            ? new Outcome.Failed(position.Revision, kind, -1, why)
-            : OverQuota(position, overlay);
+    private Outcome.Failed? FindRejection(in AppliedPosition position, Overlay overlay) =>
+        _shared.Any && LocalWrites.Reject(overlay, _shared) is var (kind, reason)
+            ? new Outcome.Failed(position.Revision, kind, -1, reason)
+            : CheckQuotas(position, overlay);
 
     /// <summary>Returns a failure if the transaction's changes would exceed a table's quota; otherwise null.</summary>
-    private Outcome.Failed? OverQuota(in AppliedPosition position, Overlay overlay)
+    private Outcome.Failed? CheckQuotas(in AppliedPosition position, Overlay overlay)
     {
         if (!_quotas.Any)
         {
@@ -31,17 +31,17 @@ internal sealed partial class EntryApplication
             var before = _rows.Find(row.Id.Table, row.Id.Key).Exists
                 ? new TableSize(-1, -row.Id.Key.Length - _rows.FoundValue.Length)
                 : default;
-            var after = row.Held.Exists ? new TableSize(1, row.Id.Key.Length + row.Value.Length) : default;
+            var after = row.Metadata.Exists ? new TableSize(1, row.Id.Key.Length + row.Value.Length) : default;
             changes[table] = changes.GetValueOrDefault(table) + before + after;
         }
 
         foreach (var (table, change) in changes)
         {
             var quota = _quotas.Find(table)!.Value;
-            if (quota.Refuse(table, _rows.SizeOf(Encoding.UTF8.GetBytes(table)), change) is { } why)
+            if (quota.FindViolation(table, _rows.SizeOf(Encoding.UTF8.GetBytes(table)), change) is { } reason)
             {
-                Notes.Refused(_rows, table, change);
-                return new Outcome.Failed(position.Revision, quota.Failure, -1, why);
+                Notes.RecordRejection(_rows, table, change);
+                return new Outcome.Failed(position.Revision, quota.Failure, -1, reason);
             }
         }
 

@@ -21,23 +21,23 @@ internal sealed partial class EntryApplication
 
         _rows.Begin(isLast: false);
         var before = position.Revision;
-var isWhole = false;
-        foreach (var change in Gather(overlay, merge).SelectMany(SiteChange.ReadAll))
+var isComplete = false;
+        foreach (var change in JoinChunks(overlay, merge).SelectMany(SiteChange.ReadAll))
         {
             if (change.Kind == SiteChangeKind.Commit)
             {
-                isWhole = true;
+                isComplete = true;
                 continue;
             }
 
 #if CHAOS
-            isWhole |= Mutant.Is(SiteMutants.SplitTransaction);
+            isComplete |= Mutant.Is(SiteMutants.SplitTransaction);
 #endif
-            if (isWhole)
+            if (isComplete)
             {
                 Commit(ref position, overlay, isStamped: true);
                 overlay = new Overlay(_rows, position);
-isWhole = false;
+isComplete = false;
             }
 
             Merge(overlay, change, merge.Sender);
@@ -74,7 +74,7 @@ isWhole = false;
                     record.Versions.Newest!, ConflictRecord.WinnersOf(record));
                 break;
             case (SiteChangeKind.JustLost, { } table):
-                new RowLosses(overlay, _shared, table, record.Key).Follow(record, sender);
+                new RowLosses(overlay, _shared, table, record.Key).KeepFromRemote(record, sender);
                 break;
             case (SiteChangeKind.Replaced, { } table):
                 new RowLosses(overlay, _shared, table, record.Key).Drop(record.Versions.Newest!.Stamp);
@@ -92,7 +92,7 @@ isWhole = false;
     /// Yields the complete changes from the staged chunks and then from the final chunk in the operation. Deletes the
     /// staged chunks.
     /// </summary>
-    private IEnumerable<ReadOnlyMemory<byte>> Gather(Overlay overlay, Operation.MergeChanges merge)
+    private IEnumerable<ReadOnlyMemory<byte>> JoinChunks(Overlay overlay, Operation.MergeChanges merge)
     {
         if (merge.Staged.IsEmpty)
         {
@@ -102,12 +102,12 @@ isWhole = false;
 
         // Retain the chunks, because the first revision deletes them and later revisions still need them.
         var keys = KeyRange.Prefix(merge.Staged);
-        var parts = overlay.Walk(SystemTables.Staged, keys).Select(part => _rows.Hold(part.Value)).ToList();
+        var chunks = overlay.Scan(SystemTables.Staged, keys).Select(chunk => _rows.Retain(chunk.Value)).ToList();
         _ = Operation.DeleteRange.Remove(overlay, SystemTables.Staged, keys);
         var joiner = new ChangeJoiner();
-        foreach (var part in parts)
+        foreach (var chunk in chunks)
         {
-            yield return joiner.Add(part.Span, isLast: false);
+            yield return joiner.Add(chunk.Span, isLast: false);
         }
 
         yield return joiner.Add(merge.Changes.Span, isLast: true);
@@ -131,7 +131,7 @@ isWhole = false;
         }
 
         var keys = KeyRange.Prefix(SharedRows.KeyOf(table, []));
-        foreach (var open in overlay.Walk(SystemTables.Conflicts, keys, withValues: false).ToList())
+        foreach (var open in overlay.Scan(SystemTables.Conflicts, keys, withValues: false).ToList())
         {
             if (overlay.Find(SystemTables.Versions, open.Key.Span) is { } stored && SharedRecord.Read(stored.Value) is var record)
             {
@@ -152,7 +152,7 @@ isWhole = false;
     /// </summary>
     private void DropLostVersions(Overlay overlay, string table)
     {
-        if (_shared.Conflicts.Lost.ContainsKey(table) && !overlay.Look(SystemTables.Tables, Encoding.UTF8.GetBytes(table)).Exists)
+        if (_shared.Conflicts.Lost.ContainsKey(table) && !overlay.GetMetadata(SystemTables.Tables, Encoding.UTF8.GetBytes(table)).Exists)
         {
             _ = Operation.DeleteRange.Remove(overlay, SystemTables.Conflicts, SharedRows.KeysOf(table));
         }

@@ -15,14 +15,14 @@ namespace RaftCluster.StateMachine;
 internal sealed partial class EntryApplication
 {
     private readonly IRowChanges _rows;
-    private readonly KeptOutcomes _kept;
+    private readonly StoredOutcomes _storedOutcomes;
     private readonly DirectWrites _direct;
     private readonly ChangeList _changes = new();
     private readonly Guards _guards = new();
     private readonly Quotas _quotas = new();
     private readonly SharedTables _shared = new();
     private readonly List<LeaseEvent> _leaseEvents = [];
-    private long _placements;
+    private long _placementChanges;
 
     /// <summary>
     /// The leader's timestamp in the current entry. The position's time is later than this if an earlier leader's clock
@@ -30,39 +30,39 @@ internal sealed partial class EntryApplication
     /// </summary>
     private long _leaderTime;
 
-    public EntryApplication(IRowChanges rows, IKeptRecords kept)
+    public EntryApplication(IRowChanges rows, IOutcomeRecords stored)
     {
         _rows = rows;
-        _kept = new KeptOutcomes(kept);
+        _storedOutcomes = new StoredOutcomes(stored);
         _direct = new DirectWrites(rows, _changes, _quotas, _shared);
-        using var locks = rows.Walk(Encoding.UTF8.GetBytes(SystemTables.Locks), [], [], descending: false);
+        using var locks = rows.Scan(Encoding.UTF8.GetBytes(SystemTables.Locks), [], [], descending: false);
         while (locks.Next())
         {
-            _guards.Follow(Encoding.UTF8.GetString(locks.Key), locks.Value);
+            _guards.Update(Encoding.UTF8.GetString(locks.Key), locks.Value);
         }
 
-        using var tables = rows.Walk(Encoding.UTF8.GetBytes(SystemTables.Tables), [], [], descending: false);
+        using var tables = rows.Scan(Encoding.UTF8.GetBytes(SystemTables.Tables), [], [], descending: false);
         while (tables.Next())
         {
-            _quotas.Follow(tables.Key, tables.Value);
-            _shared.FollowTable(tables.Key, tables.Value);
+            _quotas.Update(tables.Key, tables.Value);
+            _shared.OnTableChanged(tables.Key, tables.Value);
         }
 
-        using var sites = rows.Walk(Encoding.UTF8.GetBytes(SystemTables.Sites), [], [], descending: false);
+        using var sites = rows.Scan(Encoding.UTF8.GetBytes(SystemTables.Sites), [], [], descending: false);
         while (sites.Next())
         {
-            _shared.FollowSite(sites.Key, sites.Value);
+            _shared.OnSiteChanged(sites.Key, sites.Value);
         }
 
-        using var conflicts = rows.Walk(Encoding.UTF8.GetBytes(SystemTables.Conflicts), [], [], descending: false);
+        using var conflicts = rows.Scan(Encoding.UTF8.GetBytes(SystemTables.Conflicts), [], [], descending: false);
         while (conflicts.Next())
         {
-            _shared.Conflicts.Follow(conflicts.Key, 1);
+            _shared.Conflicts.OnConflictRowChanged(conflicts.Key, 1);
         }
     }
 
     /// <inheritdoc cref="Quotas.LeaderlessChanges"/>
-    public long LeaderlessChanges => _quotas.LeaderlessChanges + _placements;
+    public long LeaderlessChanges => _quotas.LeaderlessChanges + _placementChanges;
 
     /// <summary>Counts the writes and deletes of tokens and roles.</summary>
     public long TokenChanges { get; private set; }
@@ -115,41 +115,41 @@ internal sealed partial class EntryApplication
         }
 
         outcomes = new Outcome[reader.Header.Count];
-        _kept.Begin();
+        _storedOutcomes.Begin();
         _rows.Expect(reader);
         for (var i = 0; reader.Next(out var transaction); i++)
         {
             _rows.Begin(isLast: i == outcomes.Length - 1);
-            outcomes[i] = _rows.Hold(transaction.Frame is { } frame
-                ? Framed(ref position, transaction, frame)
+            outcomes[i] = _rows.Retain(transaction.Frame is { } frame
+                ? RunFramed(ref position, transaction, frame)
                 : Run(ref position, transaction, []));
         }
 
-        _kept.Complete(position.Time);
+        _storedOutcomes.Complete(position.Time);
         return position;
     }
 
-    private Outcome Framed(ref AppliedPosition position, in TransactionView transaction, TransactionFrame frame)
+    private Outcome RunFramed(ref AppliedPosition position, in TransactionView transaction, TransactionFrame frame)
     {
         // A retry gets the stored outcome of the first attempt. A different request under the same idempotency key is
         // rejected.
-        if (frame.Key is { } asked && _kept.Find(asked, position.Time) is { } kept)
+        if (frame.Key is { } requestKey && _storedOutcomes.Find(requestKey, position.Time) is { } stored)
         {
-            return kept.RequestHash == asked.RequestHash
-                ? new Outcome.Replayed(position.Revision, kept.Outcome)
+            return stored.RequestHash == requestKey.RequestHash
+                ? new Outcome.Replayed(position.Revision, stored.Outcome)
                 : new Outcome.KeyReused(position.Revision);
         }
 
-        var outcome = BrokenFence(position, frame) ?? Run(ref position, transaction, frame.Fences.AsSpan());
-        if (frame.Key is { } terms && outcome is not Outcome.Failed { Kind: FailureKind.TableChanged })
+        var outcome = FindStaleFence(position, frame) ?? Run(ref position, transaction, frame.Fences.AsSpan());
+        if (frame.Key is { } keyToStore && outcome is not Outcome.Failed { Kind: FailureKind.TableChanged })
         {
-            _kept.Keep(terms, position.Time, outcome);
+            _storedOutcomes.Store(keyToStore, position.Time, outcome);
         }
 
         return outcome;
     }
 
-    private Outcome.Fenced? BrokenFence(in AppliedPosition position, TransactionFrame frame)
+    private Outcome.Fenced? FindStaleFence(in AppliedPosition position, TransactionFrame frame)
     {
 #if CHAOS
         if (Mutant.Is(Mutant.IgnoreFence))
@@ -160,10 +160,10 @@ internal sealed partial class EntryApplication
 #endif
         foreach (var fence in frame.Fences)
         {
-            var holders = TransactionEvaluation.HoldersFence(new Overlay(_rows, position), fence.Lock);
-            if (holders != fence.Number)
+            var currentFence = TransactionEvaluation.CurrentFence(new Overlay(_rows, position), fence.Lock);
+            if (currentFence != fence.Number)
             {
-                return new Outcome.Fenced(position.Revision, fence.Lock, holders);
+                return new Outcome.Fenced(position.Revision, fence.Lock, currentFence);
             }
         }
 
@@ -191,23 +191,23 @@ internal sealed partial class EntryApplication
     {
         var isRange = command.Kind == CommandKind.DeleteRange;
         var missing = !_guards.Any ? null
-            : isRange ? _guards.Missing(command.Table, command.Start, command.End, fences)
-            : _guards.Missing(command.Table, command.Key, fences);
+            : isRange ? _guards.FindMissingFence(command.Table, command.Start, command.End, fences)
+            : _guards.FindMissingFence(command.Table, command.Key, fences);
         if (missing is not null)
         {
             return TransactionEvaluation.Fenced(new Overlay(_rows, position), position.Revision, missing);
         }
 
-        var held = isRange ? RowMetadata.None : _rows.Find(command.Table, command.Key);
-        if (!command.When.Accepts(held.Revision))
+        var current = isRange ? RowMetadata.None : _rows.Find(command.Table, command.Key);
+        if (!command.When.Accepts(current.Revision))
         {
-            return new Outcome.Refused(position.Revision, held.Revision);
+            return new Outcome.Refused(position.Revision, current.Revision);
         }
 
-        if (_direct.Takes(command, held))
+        if (_direct.CanApply(command, current))
         {
-            Begin(position);
-            var count = _direct.Apply(command, held, position.Revision + 1);
+            BeginRevision(position);
+            var count = _direct.Apply(command, current, position.Revision + 1);
             if (count > 0)
             {
                 Commit(ref position);
@@ -219,9 +219,9 @@ internal sealed partial class EntryApplication
         var overlay = new Overlay(_rows, position);
         var context = new OperationContext(overlay, _guards, fences, _shared) { Allowance = ReadAllowance.Unlimited() };
         var result = command.ToCommand().ToOperation().Evaluate(context);
-        if (Refuse(position, overlay) is { } refused)
+        if (FindRejection(position, overlay) is { } rejected)
         {
-            return refused;
+            return rejected;
         }
 
         Commit(ref position, overlay);
@@ -231,7 +231,7 @@ internal sealed partial class EntryApplication
     private Outcome Transact(ref AppliedPosition position, Transaction transaction, ReadOnlySpan<Fence> fences)
     {
         _rows.Expect(transaction);
-        Notes.Follow(_rows, transaction);
+        Notes.ApplyIfNote(_rows, transaction);
         var overlay = new Overlay(_rows, position);
         var outcome = TransactionEvaluation.Run(transaction, overlay, _guards, fences, _shared);
         if (outcome is not Outcome.Transacted transacted)
@@ -239,9 +239,9 @@ internal sealed partial class EntryApplication
             return outcome;
         }
 
-        if (Refuse(position, overlay) is { } refused)
+        if (FindRejection(position, overlay) is { } rejected)
         {
-            return refused;
+            return rejected;
         }
 
         Commit(ref position, overlay);
@@ -249,13 +249,13 @@ internal sealed partial class EntryApplication
         return transacted with { Revision = position.Revision };
     }
 
-    private void Begin(in AppliedPosition position) => _changes.Begin(
+    private void BeginRevision(in AppliedPosition position) => _changes.Begin(
         position.StateHash, position.Revision + 1, position.Term, position.Index, position.Time);
 
     private void Commit(ref AppliedPosition position)
     {
         position = position with { Revision = position.Revision + 1, StateHash = _changes.Complete() };
-        _rows.Log(position.Revision, _changes.Record);
+        _rows.AppendToChangeLog(position.Revision, _changes.Record);
     }
 
     /// <summary>Writes a transaction's changes as one revision. Creates no revision if nothing changed.</summary>
@@ -265,7 +265,7 @@ internal sealed partial class EntryApplication
     /// <param name="isStamped">Whether the changes came from another site, and so already have version stamps.</param>
     private void Commit(ref AppliedPosition position, Overlay overlay, Cleared? cleared = null, bool isStamped = false)
     {
-        if (_shared is { Any: true, HasSecondRules: true } && !isStamped)
+        if (_shared is { Any: true, UsesRulesV2: true } && !isStamped)
         {
             // This comes first: once an unused lease is gone, a client's delete of its last row looks like an expiry.
             RowExpiry.EndAll(overlay, _shared);
@@ -280,46 +280,46 @@ internal sealed partial class EntryApplication
 
         RowExpiry.RenewRecords(overlay, _shared);
         _rows.RaiseFloor(overlay.Floor);
-        var any = overlay.Raises;
-        if (any)
+        var hasRevision = overlay.Raises;
+        if (hasRevision)
         {
             position = position with { Revision = overlay.Revision - 1 };
-            Begin(position);
-            _changes.Raised();
+            BeginRevision(position);
+            _changes.MarkRaised();
         }
 
         foreach (var row in overlay.Changes)
         {
-            if (!any)
+            if (!hasRevision)
             {
-                Begin(position);
-                any = true;
+                BeginRevision(position);
+                hasRevision = true;
             }
 
             Write(row, overlay.Revision);
-            Follow(row);
+            UpdateDerivedState(row);
         }
 
         if (cleared is { } removed)
         {
-            if (!any)
+            if (!hasRevision)
             {
-                Begin(position);
-                any = true;
+                BeginRevision(position);
+                hasRevision = true;
             }
 
             _rows.RemoveAll(removed.Table, removed.Range, removed.Size, overlay.Revision);
-            _changes.Cleared(removed.Table, removed.Range, removed.Size);
+            _changes.AddClear(removed.Table, removed.Range, removed.Size);
         }
 
-        if (!any)
+        if (!hasRevision)
         {
             return;
         }
 
         foreach (var (lease, row, listed) in overlay.Lists.Changes)
         {
-            _rows.List(lease, row, listed);
+            _rows.SetListed(lease, row, listed);
         }
 
         Commit(ref position);
@@ -329,22 +329,22 @@ internal sealed partial class EntryApplication
     {
         var found = _rows.Find(row.Id.Table, row.Id.Key);
         Invariant.Holds(found == row.Before, "nothing is written while a transaction is decided");
-        if (row.Held.Exists)
+        if (row.Metadata.Exists)
         {
             Span<byte> contentType = stackalloc byte[FieldLimits.MaximumContentTypeLength];
             contentType = contentType[..Encoding.UTF8.GetBytes(row.ContentType.AsSpan(), contentType)];
-            _rows.Write(row.Held, contentType, row.Value.Span);
-            _changes.Written(found, row.Id.Table, row.Id.Key, contentType, row.Value.Span, row.Held.Lease);
+            _rows.Write(row.Metadata, contentType, row.Value.Span);
+            _changes.AddWrite(found, row.Id.Table, row.Id.Key, contentType, row.Value.Span, row.Metadata.Lease);
         }
         else
         {
             _rows.Remove(revision);
-            _changes.Deleted(found, row.Id.Table, row.Id.Key);
+            _changes.AddDelete(found, row.Id.Table, row.Id.Key);
         }
     }
 
     /// <summary>Updates the in-memory state that is derived from system tables.</summary>
-    private void Follow(OverlayRow row)
+    private void UpdateDerivedState(OverlayRow row)
     {
         if (!SystemTables.IsSystem(row.Id.Table))
         {
@@ -354,38 +354,38 @@ internal sealed partial class EntryApplication
         switch (Encoding.UTF8.GetString(row.Id.Table))
         {
             case SystemTables.Locks:
-                _guards.Follow(Encoding.UTF8.GetString(row.Id.Key), row.Value.Span);
+                _guards.Update(Encoding.UTF8.GetString(row.Id.Key), row.Value.Span);
                 break;
             case SystemTables.Tables:
-                _quotas.Follow(row.Id.Key, row.Held.Exists ? row.Value.Span : default);
-                _shared.FollowTable(row.Id.Key, row.Held.Exists ? row.Value.Span : default);
+                _quotas.Update(row.Id.Key, row.Metadata.Exists ? row.Value.Span : default);
+                _shared.OnTableChanged(row.Id.Key, row.Metadata.Exists ? row.Value.Span : default);
                 break;
             case SystemTables.Tokens or SystemTables.Roles:
                 TokenChanges++;
                 break;
             case SystemTables.Placement:
-                _placements++;
+                _placementChanges++;
                 break;
             case SystemTables.Sites:
-                _shared.FollowSite(row.Id.Key, row.Held.Exists ? row.Value.Span : default);
+                _shared.OnSiteChanged(row.Id.Key, row.Metadata.Exists ? row.Value.Span : default);
                 break;
             case SystemTables.Conflicts:
-                _shared.Conflicts.Follow(row.Id.Key, (row.Held.Exists ? 1 : 0) - (row.Before.Exists ? 1 : 0));
+                _shared.Conflicts.OnConflictRowChanged(row.Id.Key, (row.Metadata.Exists ? 1 : 0) - (row.Before.Exists ? 1 : 0));
                 break;
-            case SystemTables.Leases when row.Before.Created != row.Held.Created:
-                FollowLease(row);
+            case SystemTables.Leases when row.Before.Created != row.Metadata.Created:
+                RecordLeaseEvents(row);
                 break;
         }
     }
 
-    private void FollowLease(OverlayRow row)
+    private void RecordLeaseEvents(OverlayRow row)
     {
         var id = LeaseRecord.IdOf(row.Id.Key);
-        var lease = row.Held.Exists ? LeaseRecord.Read(row.Value.Span) : null;
+        var lease = row.Metadata.Exists ? LeaseRecord.Read(row.Value.Span) : null;
         if (lease is { SharedId: not 0 })
         {
             var leftMs = ExpiryLeases.TimeLeft(id, lease, _leaderTime);
-            _leaseEvents.Add(new LeaseEvent(id, row.Held.Created, lease.TtlMs, leftMs));
+            _leaseEvents.Add(new LeaseEvent(id, row.Metadata.Created, lease.TtlMs, leftMs));
             return;
         }
 
@@ -396,7 +396,7 @@ internal sealed partial class EntryApplication
 
         if (lease is not null)
         {
-            _leaseEvents.Add(new LeaseEvent(id, row.Held.Created, lease.TtlMs));
+            _leaseEvents.Add(new LeaseEvent(id, row.Metadata.Created, lease.TtlMs));
         }
     }
 }

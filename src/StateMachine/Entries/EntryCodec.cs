@@ -64,27 +64,27 @@ public static class EntryCodec
     /// <exception cref="InvariantException">
     /// The transaction exceeds a limit that the caller should have checked.
     /// </exception>
-    public static byte[] EncodeTransaction(Transaction transaction) => EncodeTransactionOf(EntryFormats.OfTransactions, transaction);
+    public static byte[] EncodeTransaction(Transaction transaction) => EncodeTransactionWithFormat(EntryFormats.OfTransactions, transaction);
 
     /// <summary>
     /// Encodes a transaction that contains values which older nodes do not understand, even though they know its
     /// operations.
     /// </summary>
-    /// <param name="oldest">The oldest entry format whose readers understand those values.</param>
+    /// <param name="minFormat">The oldest entry format whose readers understand those values.</param>
     /// <param name="transaction">The transaction, within its limits and <see cref="FieldLimits"/>.</param>
     /// <returns>The transaction with its length in front, exactly sized.</returns>
     /// <exception cref="InvariantException">
     /// The transaction exceeds a limit that the caller should have checked.
     /// </exception>
-    public static byte[] EncodeTransactionOf(byte oldest, Transaction transaction)
+    public static byte[] EncodeTransactionWithFormat(byte minFormat, Transaction transaction)
     {
         var writer = new ByteWriter();
         writer.U32(0);
-        oldest = Math.Max(oldest, TransactionCodec.FormatOf(transaction));
-        if (oldest > EntryFormats.OfTransactions)
+        minFormat = Math.Max(minFormat, TransactionCodec.FormatOf(transaction));
+        if (minFormat > EntryFormats.OfTransactions)
         {
             writer.U8((byte)CommandKind.Later);
-            writer.U8(oldest);
+            writer.U8(minFormat);
         }
 
         writer.U8((byte)CommandKind.Transaction);
@@ -120,7 +120,7 @@ public static class EntryCodec
     public static byte[] EncodeFramed(
         IdempotencyOptions? key, ReadOnlySpan<Fence> fences, ReadOnlySpan<byte> encodedTransaction)
     {
-        Invariant.Holds(IsWhole(encodedTransaction), "a transaction is as long as it says");
+        Invariant.Holds(HasValidLength(encodedTransaction), "a transaction is as long as it says");
         var writer = new ByteWriter();
         writer.U32(0);
         var inner = encodedTransaction[LengthPrefix..];
@@ -153,8 +153,8 @@ public static class EntryCodec
         CheckKey(key);
         var typeLength = contentType is null ? 0 : Utf8.GetByteCount(contentType);
         Invariant.Holds(typeLength <= FieldLimits.MaximumContentTypeLength, "a content type is within its limit");
-        var tail = checked((int)(Length(when) + SpanWriter.LengthOfKey(key.Length) + 1 + typeLength + value.Length));
-        var transaction = Begin(CommandKind.Put, table, tail, key.Length, out var writer);
+        var tailLength = checked((int)(Length(when) + SpanWriter.LengthOfKey(key.Length) + 1 + typeLength + value.Length));
+        var transaction = StartCommand(CommandKind.Put, table, tailLength, key.Length, out var writer);
         Write(ref writer, when);
         writer.Key(key);
         writer.U8((byte)typeLength);
@@ -171,14 +171,14 @@ public static class EntryCodec
     /// <returns>The entry in one exactly sized array.</returns>
     public static byte[] ComposeEntry(
         RequestId id, long time, params ReadOnlySpan<ReadOnlyMemory<byte>> transactions) =>
-        ComposeEntryUnder(stateVersion: 0, id, time, transactions);
+        ComposeEntryForVersion(stateVersion: 0, id, time, transactions);
 
     /// <summary>
     /// Builds an entry for a cluster with a given state version. From <see cref="EntryFormats.OfNewestStore"/> on, the
     /// entry's format is that version, which tells each store that it may use the storage formats of that version.
     /// </summary>
     /// <inheritdoc cref="ComposeEntry"/>
-    public static byte[] ComposeEntryUnder(
+    public static byte[] ComposeEntryForVersion(
         int stateVersion, RequestId id, long time, ReadOnlySpan<ReadOnlyMemory<byte>> transactions)
     {
         Invariant.Holds(time >= 0, "an entry's time is after 1970");
@@ -187,7 +187,7 @@ public static class EntryCodec
         var format = stateVersion >= EntryFormats.OfNewestStore ? (byte)stateVersion : PlainFormat;
         foreach (var transaction in transactions)
         {
-            Invariant.Holds(IsWhole(transaction.Span), "a transaction is as long as it says");
+            Invariant.Holds(HasValidLength(transaction.Span), "a transaction is as long as it says");
             format = Math.Max(format, FormatOf(transaction.Span));
             length += transaction.Length;
         }
@@ -248,7 +248,7 @@ public static class EntryCodec
             return kind;
         }
 
-        reader.Require(reader.U8("oldest format") is > EntryFormats.OfTransactions and var oldest && oldest <= format, "what is of a later format does not fit into this one");
+        reader.Require(reader.U8("oldest format") is > EntryFormats.OfTransactions and var minFormat && minFormat <= format, "what is of a later format does not fit into this one");
         return (CommandKind)reader.U8("command kind");
     }
 
@@ -265,8 +265,8 @@ public static class EntryCodec
     private static byte[] EncodeDelete(Command.Delete delete)
     {
         CheckKey(delete.Key.Span);
-        var tail = Length(delete.When) + delete.Key.Length;
-        var transaction = Begin(CommandKind.Delete, delete.Table, tail, delete.Key.Length, out var writer);
+        var tailLength = Length(delete.When) + delete.Key.Length;
+        var transaction = StartCommand(CommandKind.Delete, delete.Table, tailLength, delete.Key.Length, out var writer);
         Write(ref writer, delete.When);
         writer.Bytes(delete.Key.Span);
         writer.AssertFull();
@@ -275,22 +275,22 @@ public static class EntryCodec
 
     private static byte[] EncodeDeleteRange(Command.DeleteRange range)
     {
-        Invariant.Holds(range.Start.Length <= FieldLimits.LongestBound, "a range's start is within a key's limit");
-        Invariant.Holds(range.End.Length <= FieldLimits.LongestBound, "a range's end is within a key's limit");
-        var tail = SpanWriter.LengthOfKey(range.Start.Length) + range.End.Length;
-        var transaction = Begin(CommandKind.DeleteRange, range.Table, tail, Math.Max(range.Start.Length, range.End.Length), out var writer);
+        Invariant.Holds(range.Start.Length <= FieldLimits.MaximumBoundLength, "a range's start is within a key's limit");
+        Invariant.Holds(range.End.Length <= FieldLimits.MaximumBoundLength, "a range's end is within a key's limit");
+        var tailLength = SpanWriter.LengthOfKey(range.Start.Length) + range.End.Length;
+        var transaction = StartCommand(CommandKind.DeleteRange, range.Table, tailLength, Math.Max(range.Start.Length, range.End.Length), out var writer);
         writer.Key(range.Start.Span);
         writer.Bytes(range.End.Span);
         writer.AssertFull();
         return transaction;
     }
 
-    private static byte[] Begin(CommandKind kind, string table, int tail, int longestKey, out SpanWriter writer)
+    private static byte[] StartCommand(CommandKind kind, string table, int tailLength, int maxKeyLength, out SpanWriter writer)
     {
         var tableLength = Utf8.GetByteCount(table);
         Invariant.Holds(tableLength is >= 1 and <= FieldLimits.MaximumTableLength, "a table's name is within its limits");
-        var isLong = longestKey > FieldLimits.MaximumKeyLength;
-        var length = checked((isLong ? LengthOfLater : 0) + 1 + 1 + tableLength + tail);
+        var isLong = maxKeyLength > FieldLimits.MaximumKeyLength;
+        var length = checked((isLong ? LengthOfLater : 0) + 1 + 1 + tableLength + tailLength);
         var transaction = GC.AllocateUninitializedArray<byte>(checked(LengthPrefix + length));
         writer = new SpanWriter(transaction);
         writer.U32((uint)length);
@@ -329,7 +329,7 @@ public static class EntryCodec
     };
 
     private static void CheckKey(ReadOnlySpan<byte> key) =>
-        Invariant.Holds(key.Length is >= 1 and <= FieldLimits.LongestKey, "a key is within its limits");
+        Invariant.Holds(key.Length is >= 1 and <= FieldLimits.MaximumLongKeyLength, "a key is within its limits");
 
     private static byte[] WithLength(ByteWriter writer)
     {
@@ -340,7 +340,7 @@ public static class EntryCodec
 
     private static CommandKind KindOf(ReadOnlySpan<byte> transaction) => (CommandKind)transaction[LengthPrefix];
 
-    private static bool IsWhole(ReadOnlySpan<byte> transaction) =>
+    private static bool HasValidLength(ReadOnlySpan<byte> transaction) =>
         transaction.Length > LengthPrefix
         && BinaryPrimitives.ReadUInt32LittleEndian(transaction)
             == (uint)(transaction.Length - LengthPrefix);

@@ -11,12 +11,12 @@ namespace RaftCluster.StateMachine;
 /// grown its rows.
 /// </summary>
 /// <param name="rows">The rows before the entry.</param>
-/// <param name="most">Counting stops above this many bytes.</param>
+/// <param name="maxBytes">Counting stops above this many bytes.</param>
 /// <param name="slack">
 /// How many bytes the estimate may be too high. This lets a small table be counted as a whole, without looking up its
 /// rows.
 /// </param>
-public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
+public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
 {
     /// <summary>The cost of a transaction whose operations may name any number of rows.</summary>
     public const long Unbounded = 1L << 46;
@@ -27,7 +27,7 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
     public const int PerMergedByte = 5;
 
     /// <summary>The cost of rewriting the longest row with the longest record.</summary>
-    private const long LongestRewrite = 24 << 20;
+    private const long MaxRewriteLength = 24 << 20;
 
     /// <summary>
     /// The factor by which request bytes can grow when stored, because each element of a merged row gets a stamp.
@@ -37,13 +37,13 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
     /// <summary>The overhead of one change: a tombstone, and its record in the change log.</summary>
     private const int PerChange = 128;
 
-    private const int LengthOfMadeKey = 19;
+    private const int GeneratedKeyLength = 19;
 
     // The bytes written to each row so far, by the hash of its name. A hash collision only raises the estimate.
-    private readonly Dictionary<ulong, long> _stated = [];
-    private readonly Dictionary<string, bool> _isCountedWhole = new(StringComparer.Ordinal);
+    private readonly Dictionary<ulong, long> _writtenBytesByRow = [];
+    private readonly Dictionary<string, bool> _isCountedInFull = new(StringComparer.Ordinal);
     private readonly bool _hasRecords = rows.SizeOf(SystemTables.Versions).Rows > 0;
-    private long _longestUnderMadeKey;
+    private long _maxValueWithGeneratedKey;
     private long _slack = slack;
 
     // 1 for the first transaction: no earlier one has grown its rows, and its own values grow only when they are
@@ -55,14 +55,14 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
 
     /// <summary>What a transaction costs at most, whatever the rows are.</summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, framed or not.</param>
-    public static long WorstOf(ReadOnlySpan<byte> transaction)
+    public static long MaxCostOf(ReadOnlySpan<byte> transaction)
     {
-        var read = EntryReader.ReadAlone(transaction);
+        var read = EntryReader.ReadStandalone(transaction);
         return read.Kind switch
         {
-            CommandKind.Put or CommandKind.Delete => LongestRewrite,
+            CommandKind.Put or CommandKind.Delete => MaxRewriteLength,
             CommandKind.Clear => Unbounded,
-            _ => Math.Min(Growth.OperationsOf(read).Sum(WorstOf), Unbounded),
+            _ => Math.Min(Growth.OperationsOf(read).Sum(MaxCostOf), Unbounded),
         };
     }
 
@@ -88,7 +88,7 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
         }
         else
         {
-            foreach (var operation in Growth.OperationsOf(transaction).TakeWhile(_ => Bytes <= most))
+            foreach (var operation in Growth.OperationsOf(transaction).TakeWhile(_ => Bytes <= maxBytes))
             {
                 Add(operation);
             }
@@ -102,16 +102,16 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
     {
         if (row.Table != SystemTables.Locks)
         {
-            Replace(row.Table, row.Key.Span, stated: 0);
+            Replace(row.Table, row.Key.Span, writtenBytes: 0);
         }
     }
 
-    private static long WorstOf(Operation operation) => operation switch
+    private static long MaxCostOf(Operation operation) => operation switch
     {
         Operation.DeleteRange or Operation.EndLeases or Operation.TrimLease or Operation.RenewExpiry
             or Operation.MergeChanges or Operation.Upload or Operation.Put { Table: SystemTables.Tables } => Unbounded,
         Operation.Get or Operation.Range => 0,
-        _ => LongestRewrite,
+        _ => MaxRewriteLength,
     };
 
     private void Add(Operation operation)
@@ -122,14 +122,14 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
                 // Dropping a table or revoking a token must work even on a full disk, and these rows are short.
                 break;
             case Operation.Delete delete:
-                Replace(delete.Table, delete.Key.Span, stated: 0);
+                Replace(delete.Table, delete.Key.Span, writtenBytes: 0);
                 break;
             case Operation.DeleteRange range:
                 RemoveRange(range.Table, new KeyRange(range.Start, range.End));
                 break;
-            case Operation.Put { Key.IsEmpty: true } made:
-                _longestUnderMadeKey = Math.Max(_longestUnderMadeKey, made.Value.Length);
-                Bytes += Stored(made.Value.Length);
+            case Operation.Put { Key.IsEmpty: true } generated:
+                _maxValueWithGeneratedKey = Math.Max(_maxValueWithGeneratedKey, generated.Value.Length);
+                Bytes += StoredLength(generated.Value.Length);
                 break;
             case Operation.Put { Table: SystemTables.Tables } define:
                 Replace(define.Table, define.Key.Span, define.Value.Length);
@@ -142,19 +142,19 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
                 Replace(import.Table, import.Key.Span, import.Value.Length);
                 break;
             case Operation.EndLeases end:
-                Each(end.Ids.SelectMany(rows.RowsOfLease), Remove);
+                CountEach(end.Ids.SelectMany(rows.RowsOfLease), Remove);
                 break;
             case Operation.TrimLease trim:
-                Each(trim.Rows, Remove);
+                CountEach(trim.Rows, Remove);
                 break;
             case Operation.RenewExpiry renewal:
-                Each(rows.RowsOfLease(renewal.Lease), Renew);
+                CountEach(rows.RowsOfLease(renewal.Lease), Renew);
                 break;
             case Operation.MergeChanges merge:
                 Merge(merge);
                 break;
             default:
-                Each(RewritesOf(operation), one => Rewrite(one.Table, one.Key.Span, one.Stated));
+                CountEach(RewritesOf(operation), one => Rewrite(one.Table, one.Key.Span, one.Stated));
                 break;
         }
     }
@@ -167,16 +167,16 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
             Operation.Add add => [(add.Table, add.Key, (add.Column?.Length ?? 0) + add.Amount.Length)],
             Operation.Rewrite rewrite => [(rewrite.Table, rewrite.Key, rewrite.Value?.Length ?? 0)],
             Operation.MergeRow merge => [(merge.Table, merge.Touches()[0].Start, merge.Record.Length)],
-            Operation.AcquireLock wanted =>
-                [(wanted.Table, Encoding.UTF8.GetBytes(wanted.Name), wanted.Owner.Length)],
+            Operation.AcquireLock acquire =>
+                [(acquire.Table, Encoding.UTF8.GetBytes(acquire.Name), acquire.Owner.Length)],
             Operation.Upload upload => upload.Writes.SelectMany(static write => write.Rows)
                 .Select(row => (upload.Tables[row.Table].Name, row.Key, row.Value.Length)),
             _ => [],
         };
 
-    private void Each<T>(IEnumerable<T> items, Action<T> count)
+    private void CountEach<T>(IEnumerable<T> items, Action<T> count)
     {
-        foreach (var item in items.TakeWhile(_ => Bytes <= most))
+        foreach (var item in items.TakeWhile(_ => Bytes <= maxBytes))
         {
             count(item);
         }
@@ -186,23 +186,23 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
     /// Counts a row that moves into the history. Its version record may retain the old content, so that is counted as
     /// written again.
     /// </summary>
-    private void Replace(string table, ReadOnlySpan<byte> key, int stated)
+    private void Replace(string table, ReadOnlySpan<byte> key, int writtenBytes)
     {
-        var row = IsCountedWhole(table) ? 0 : LengthOfRow(table, key);
-        Bytes += PerChange + row + (2 * LengthOfRecord(table, key)) + Grow(table, key, stated);
+        var row = IsCountedInFull(table) ? 0 : LengthOfRow(table, key);
+        Bytes += PerChange + row + (2 * LengthOfRecord(table, key)) + Grow(table, key, writtenBytes);
     }
 
     /// <summary>Counts a row that is written again in full, while the old version moves into the history.</summary>
-    private void Rewrite(string table, ReadOnlySpan<byte> key, int stated) =>
+    private void Rewrite(string table, ReadOnlySpan<byte> key, int writtenBytes) =>
         Bytes += PerChange
-            + (2 * (LengthOfRow(table, key) + LengthOfRecord(table, key) + Grow(table, key, stated)));
+            + (2 * (LengthOfRow(table, key) + LengthOfRecord(table, key) + Grow(table, key, writtenBytes)));
 
     /// <summary>
     /// Counts a renewed expiry. A merged record always passes through the entry's temporary files, which doubles the
     /// cost of a rewrite.
     /// </summary>
     private void Renew(RowName row) =>
-        Bytes += 4 * (LengthOfRecord(row.Table, row.Key.Span) + Grow(row.Table, row.Key.Span, stated: 0));
+        Bytes += 4 * (LengthOfRecord(row.Table, row.Key.Span) + Grow(row.Table, row.Key.Span, writtenBytes: 0));
 
     /// <summary>
     /// Counts changes from another site. For staged changes, the link has already counted the rows that they replace.
@@ -217,7 +217,7 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
         }
 
         Bytes += (PerMergedByte - 1L) * merge.Changes.Length;
-        Each(SiteChange.ReadAll(merge.Changes).Where(static change => change.Kind == SiteChangeKind.Row), change =>
+        CountEach(SiteChange.ReadAll(merge.Changes).Where(static change => change.Kind == SiteChangeKind.Row), change =>
             Replace(change.Table, SharedRecord.Read(change.Record).Key.Span, change.Record.Length));
     }
 
@@ -226,49 +226,49 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
     {
         if (IsShared(table) && SharedTable.Read(table, definition) is null)
         {
-            Each(rows.Range(SystemTables.Conflicts, SharedRows.KeysOf(table), rows.Position.Revision), conflict =>
+            CountEach(rows.Range(SystemTables.Conflicts, SharedRows.KeysOf(table), rows.Position.Revision), conflict =>
                 Bytes += LengthOfRow(SystemTables.Versions, conflict.Key.Span));
         }
     }
 
     private void RemoveRange(string table, KeyRange range)
     {
-        if (_hasRecords || !IsCountedWhole(table))
+        if (_hasRecords || !IsCountedInFull(table))
         {
-            Each(rows.Range(table, range, rows.Position.Revision), row =>
+            CountEach(rows.Range(table, range, rows.Position.Revision), row =>
                 Bytes += PerChange + row.Key.Length + row.Value.Length + LengthOfRecord(table, row.Key.Span));
         }
     }
 
     /// <summary>Records that bytes are written to a row.</summary>
     /// <returns>How much the entry may have grown the row so far.</returns>
-    private long Grow(string table, ReadOnlySpan<byte> key, int stated)
+    private long Grow(string table, ReadOnlySpan<byte> key, int writtenBytes)
     {
         var hash = XxHash3.HashToUInt64(key, seed: (long)XxHash3.HashToUInt64(MemoryMarshal.AsBytes(table.AsSpan())));
-        var all = _stated[hash] = _stated.GetValueOrDefault(hash) + stated;
-        return Stored(all + (key.Length == LengthOfMadeKey && key[0] == '0' ? _longestUnderMadeKey : 0));
+        var all = _writtenBytesByRow[hash] = _writtenBytesByRow.GetValueOrDefault(hash) + writtenBytes;
+        return StoredLength(all + (key.Length == GeneratedKeyLength && key[0] == '0' ? _maxValueWithGeneratedKey : 0));
     }
 
-    private long Stored(long stated) => Math.Min(stated * _perByte, LongestRewrite / 2);
+    private long StoredLength(long writtenBytes) => Math.Min(writtenBytes * _perByte, MaxRewriteLength / 2);
 
     /// <summary>
     /// Whether the table is small enough to be counted once in full, which this method then does. An entry can't move
     /// more than that into the history.
     /// </summary>
-    private bool IsCountedWhole(string table)
+    private bool IsCountedInFull(string table)
     {
-        if (!_isCountedWhole.TryGetValue(table, out var isWhole))
+        if (!_isCountedInFull.TryGetValue(table, out var isSmall))
         {
             var all = rows.SizeOf(table).Bytes;
-            _isCountedWhole[table] = isWhole = all <= _slack;
-            if (isWhole)
+            _isCountedInFull[table] = isSmall = all <= _slack;
+            if (isSmall)
             {
                 _slack = _slack - all;
 Bytes = Bytes + all;
             }
         }
 
-        return isWhole;
+        return isSmall;
     }
 
     private bool IsShared(string table) =>

@@ -4,13 +4,13 @@ namespace RaftCluster.StateMachine;
 public ref struct EntryReader
 {
     private SpanReader _reader;
-    private int _left;
+    private int _remaining;
 
     internal EntryReader(ReadOnlySpan<byte> entry)
     {
         _reader = new SpanReader(entry, "log entry");
         Header = EntryCodec.ReadHeader(ref _reader);
-        _left = Header.Count;
+        _remaining = Header.Count;
     }
 
     /// <summary>The entry's header.</summary>
@@ -22,14 +22,14 @@ public ref struct EntryReader
     /// <exception cref="InvariantException">The entry is malformed; the message names the offset.</exception>
     public bool Next(out TransactionView transaction)
     {
-        if (_left == 0)
+        if (_remaining == 0)
         {
             _reader.Require(_reader.AtEnd, "bytes follow the last transaction");
             transaction = default;
             return false;
         }
 
-        _left--;
+        _remaining--;
         transaction = Read(ref _reader, Header.Format);
         return true;
     }
@@ -37,7 +37,7 @@ public ref struct EntryReader
     /// <summary>Reads an encoded transaction that is not part of an entry.</summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, framed or not.</param>
     /// <exception cref="InvariantException">It is malformed.</exception>
-    public static TransactionView ReadAlone(ReadOnlySpan<byte> transaction)
+    public static TransactionView ReadStandalone(ReadOnlySpan<byte> transaction)
     {
         var reader = new SpanReader(transaction, "transaction");
         return Read(ref reader, EntryCodec.Format);
@@ -67,9 +67,9 @@ public ref struct EntryReader
     /// <summary>
     /// Reads the next unframed put or delete. Skips all other transactions, because decoding them allocates.
     /// </summary>
-    internal bool NextOfOneRow(out TransactionView write)
+    internal bool NextSingleRowWrite(out TransactionView write)
     {
-        for (; _left > 0; _left--)
+        for (; _remaining > 0; _remaining--)
         {
             var ahead = _reader;
             var next = ahead.Narrow(ahead.U32("transaction length"), "transaction");
@@ -119,8 +119,8 @@ public ref struct EntryReader
         var table = reader.ReadTableBytes();
         var start = reader.Key("start");
         var end = reader.Rest();
-        reader.Require(start.Length <= FieldLimits.LongestBound, "start is longer than a key");
-        reader.Require(end.Length <= FieldLimits.LongestBound, "end is longer than a key");
+        reader.Require(start.Length <= FieldLimits.MaximumBoundLength, "start is longer than a key");
+        reader.Require(end.Length <= FieldLimits.MaximumBoundLength, "end is longer than a key");
         return new TransactionView(CommandKind.DeleteRange, table, default, start, default, end, frame);
     }
 
@@ -131,7 +131,7 @@ public ref struct EntryReader
     }
 
     private static void RequireKey(scoped ref SpanReader reader, ReadOnlySpan<byte> key) =>
-        reader.Require(key.Length is >= 1 and <= FieldLimits.LongestKey, "key is beyond its limits");
+        reader.Require(key.Length is >= 1 and <= FieldLimits.MaximumLongKeyLength, "key is beyond its limits");
 
     private static PreconditionView ReadPrecondition(scoped ref SpanReader reader)
     {

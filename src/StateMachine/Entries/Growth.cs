@@ -14,15 +14,15 @@ public static class Growth
     /// </summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
     /// <exception cref="InvariantException">It is framed, or not a transaction.</exception>
-    public static bool IsIn(ReadOnlySpan<byte> transaction)
+    public static bool MayGrow(ReadOnlySpan<byte> transaction)
     {
-        var read = EntryReader.ReadAlone(transaction);
+        var read = EntryReader.ReadStandalone(transaction);
         Invariant.Holds(read.Frame is null, "whether a transaction grows is asked before it is framed");
         return read.Kind == CommandKind.Put || OperationsOf(read).Any(Grows);
     }
 
     /// <summary>Whether a transaction may create or rewrite rows in user tables.</summary>
-    public static bool IsOfUsersRows(in TransactionView transaction) => transaction.Kind == CommandKind.Put
+    public static bool MayGrowUserTables(in TransactionView transaction) => transaction.Kind == CommandKind.Put
         ? !SystemTables.IsSystem(transaction.Table)
         : OperationsOf(transaction).Where(Grows).Any(static operation =>
             operation is Operation.MergeChanges { Changes.IsEmpty: false } or Operation.Upload
@@ -31,7 +31,7 @@ public static class Growth
     /// <summary>The puts of a transaction that have a time to live, and so make a lease.</summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
     public static IEnumerable<Operation.Put> PutsWithTtl(ReadOnlySpan<byte> transaction) =>
-        OperationsOf(EntryReader.ReadAlone(transaction)).OfType<Operation.Put>()
+        OperationsOf(EntryReader.ReadStandalone(transaction)).OfType<Operation.Put>()
             .Where(static put => put.Lease.TtlMs > 0);
 
     /// <summary>Whether a transaction is a single put or delete, without a lease. This decodes nothing else.</summary>
@@ -51,8 +51,8 @@ public static class Growth
     /// </summary>
     internal static IEnumerable<Operation> OperationsOf(in TransactionView transaction) => transaction switch
     {
-        { Transaction: { } whole } => All(whole.Then.Concat(whole.Else)),
-        { Clearing: { } clearing } => All(clearing.First.Then),
+        { Transaction: { } decoded } => Flatten(decoded.Then.Concat(decoded.Else)),
+        { Clearing: { } clearing } => Flatten(clearing.First.Then),
         _ => [transaction.ToCommand().ToOperation()],
     };
 
@@ -60,9 +60,9 @@ public static class Growth
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
     /// <param name="store">The rows; null to count only the long keys.</param>
     /// <param name="leases">This node's estimates for leases; null to ignore leases.</param>
-    /// <param name="most">The limit at which to stop counting the memory for removals.</param>
+    /// <param name="maxBytes">The limit at which to stop counting the memory for removals.</param>
     public static KeyMemory MemoryOfKeys(
-        ReadOnlySpan<byte> transaction, IStateMachine? store = null, LeaseMemory? leases = null, long most = 0)
+        ReadOnlySpan<byte> transaction, IStateMachine? store = null, LeaseMemory? leases = null, long maxBytes = 0)
     {
         var mayHaveLongKeys = transaction.Length > FieldLimits.MaximumKeyLength;
         if (store is null && !mayHaveLongKeys)
@@ -70,7 +70,7 @@ public static class Growth
             return default;
         }
 
-        var read = EntryReader.ReadAlone(transaction);
+        var read = EntryReader.ReadStandalone(transaction);
         if (read.Kind is CommandKind.Put or CommandKind.Delete)
         {
             return new KeyMemory(0, read.Kind == CommandKind.Put ? IfLong(read.Key.Length) : 0);
@@ -79,37 +79,37 @@ public static class Growth
         using var rows = store?.Read();
         if (read.Clearing is { } clearing)
         {
-            return new KeyMemory(rows?.MemoryToRemove(clearing.Table, clearing.Range, together: true, most) ?? 0, 0);
+            return new KeyMemory(rows?.MemoryToRemove(clearing.Table, clearing.Range, isClearing: true, maxBytes) ?? 0, 0);
         }
 
-        var whole = read.Transaction ?? Transaction.Of(read.ToCommand().ToOperation());
+        var decoded = read.Transaction ?? Transaction.Of(read.ToCommand().ToOperation());
         return new KeyMemory(
-            rows is null ? 0 : MemoryToRemove(whole, rows, leases, most), mayHaveLongKeys ? BytesOfLongKeys(whole) : 0);
+            rows is null ? 0 : MemoryToRemove(decoded, rows, leases, maxBytes), mayHaveLongKeys ? BytesOfLongKeys(decoded) : 0);
     }
 
     /// <summary>
     /// Whether the keys of a transaction's ranges, and of the leases that it ends, need more than
-    /// <paramref name="most"/> bytes of memory.
+    /// <paramref name="maxBytes"/> bytes of memory.
     /// </summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
     /// <param name="store">The rows.</param>
-    /// <param name="most">The limit in bytes.</param>
-    public static bool RemovesMoreThan(ReadOnlySpan<byte> transaction, IStateMachine store, long most)
+    /// <param name="maxBytes">The limit in bytes.</param>
+    public static bool RemovesMoreThan(ReadOnlySpan<byte> transaction, IStateMachine store, long maxBytes)
     {
-        if (EndOfLeases(transaction) is not { } end)
+        if (AsEndLeases(transaction) is not { } end)
         {
-            return MemoryOfKeys(transaction, store, leases: null, most).ToRemove > most;
+            return MemoryOfKeys(transaction, store, leases: null, maxBytes).ToRemove > maxBytes;
         }
 
         using var rows = store.Read();
         var sum = 0L;
         return end.Ids.SelectMany(rows.RowsOfLease).Any(
-            row => (sum += RemovalMemory.OfLeasedRow(row.Key.Length)) > most);
+            row => (sum += RemovalMemory.OfLeasedRow(row.Key.Length)) > maxBytes);
     }
 
     /// <summary>Returns the operation if the transaction only ends leases; otherwise null.</summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
-    public static Operation.EndLeases? EndOfLeases(ReadOnlySpan<byte> transaction)
+    public static Operation.EndLeases? AsEndLeases(ReadOnlySpan<byte> transaction)
     {
         var reader = new SpanReader(transaction[EntryCodec.LengthPrefix..], "transaction");
         return EntryCodec.ReadKind(ref reader) == CommandKind.Transaction
@@ -118,32 +118,32 @@ public static class Growth
             : null;
     }
 
-    private static long BytesOfLongKeys(Transaction transaction) => All(transaction.Then.Concat(transaction.Else))
+    private static long BytesOfLongKeys(Transaction transaction) => Flatten(transaction.Then.Concat(transaction.Else))
         .Where(Grows)
         .SelectMany(static operation => operation.Touches())
         .Sum(static keys => IfLong(keys.Start.Length));
 
     private static long IfLong(int length) => length > FieldLimits.MaximumKeyLength ? length : 0;
 
-    private static long MemoryToRemove(Transaction transaction, IRowReader rows, LeaseMemory? leases, long most)
+    private static long MemoryToRemove(Transaction transaction, IRowReader rows, LeaseMemory? leases, long maxBytes)
     {
-        var ofRanges = Math.Max(MemoryOfKeys(transaction.Then, rows, most), MemoryOfKeys(transaction.Else, rows, most));
+        var ofRanges = Math.Max(MemoryOfKeys(transaction.Then, rows, maxBytes), MemoryOfKeys(transaction.Else, rows, maxBytes));
         return leases is not null && (MayPutOnLease(transaction.Then) || MayPutOnLease(transaction.Else))
-            ? Math.Max(ofRanges, MemoryOfLeases(transaction, rows, leases, most))
+            ? Math.Max(ofRanges, MemoryOfLeases(transaction, rows, leases, maxBytes))
             : ofRanges;
     }
 
-    private static long MemoryOfKeys(ImmutableArray<Operation> branch, IRowReader rows, long most)
+    private static long MemoryOfKeys(ImmutableArray<Operation> branch, IRowReader rows, long maxBytes)
     {
         var sum = 0L;
-        for (var at = 0; at < branch.Length && sum <= most; at++)
+        for (var at = 0; at < branch.Length && sum <= maxBytes; at++)
         {
             sum += branch[at] switch
             {
                 Operation.DeleteRange range =>
-                    rows.MemoryToRemove(range.Table, new KeyRange(range.Start, range.End), together: false, most - sum),
+                    rows.MemoryToRemove(range.Table, new KeyRange(range.Start, range.End), isClearing: false, maxBytes - sum),
                 Operation.Choose choose =>
-                    Math.Max(MemoryOfKeys(choose.Then, rows, most - sum), MemoryOfKeys(choose.Else, rows, most - sum)),
+                    Math.Max(MemoryOfKeys(choose.Then, rows, maxBytes - sum), MemoryOfKeys(choose.Else, rows, maxBytes - sum)),
                 _ => 0,
             };
         }
@@ -154,10 +154,10 @@ public static class Growth
     private static bool MayPutOnLease(ImmutableArray<Operation> branch) =>
         branch.Any(static operation => operation is Operation.Choose || PutOf(operation).Lease > 0);
 
-    private static long MemoryOfLeases(Transaction transaction, IRowReader rows, LeaseMemory leases, long most) =>
-        All(transaction.Then.Concat(transaction.Else)).Select(PutOf)
+    private static long MemoryOfLeases(Transaction transaction, IRowReader rows, LeaseMemory leases, long maxBytes) =>
+        Flatten(transaction.Then.Concat(transaction.Else)).Select(PutOf)
             .GroupBy(static put => put.Lease, static put => (put.Table, put.Key))
-            .Max(puts => puts.Key > 0 ? leases.With(rows, puts.Key, puts, most) : (long?)null) ?? 0;
+            .Max(puts => puts.Key > 0 ? leases.EstimateWith(rows, puts.Key, puts, maxBytes) : (long?)null) ?? 0;
 
     private static (long Lease, string Table, ReadOnlyMemory<byte> Key) PutOf(Operation operation) => operation switch
     {
@@ -166,8 +166,8 @@ public static class Growth
         _ => default,
     };
 
-    private static IEnumerable<Operation> All(IEnumerable<Operation> operations) => operations.SelectMany(
-        static operation => operation is Operation.Choose choose ? All(choose.Then.Concat(choose.Else)) : [operation]);
+    private static IEnumerable<Operation> Flatten(IEnumerable<Operation> operations) => operations.SelectMany(
+        static operation => operation is Operation.Choose choose ? Flatten(choose.Then.Concat(choose.Else)) : [operation]);
 
     private static bool Grows(Operation operation) => operation.Grows;
 }

@@ -49,7 +49,7 @@ public interface IStateMachine : IDisposable
     /// Called on the applying thread for an entry that drops history, before the entry becomes visible. It receives a
     /// view from before the entry, and must dispose it. May be null.
     /// </summary>
-    Action<IHeldView>? DroppingHistory
+    Action<IRetainedView>? DroppingHistory
     {
         set { }
     }
@@ -77,46 +77,46 @@ public interface IStateMachine : IDisposable
     /// see. One thread at a time may call it, concurrently with all other methods; it delays entries by a few
     /// milliseconds at most.
     /// </summary>
-    /// <param name="most">The approximate maximum number of rows.</param>
-    /// <param name="room">
+    /// <param name="max">The approximate maximum number of rows.</param>
+    /// <param name="freeSpace">
     /// The disk space that it may use. If that is not enough for all rows, they stay in place until history is dropped.
     /// </param>
     /// <param name="stop">Cancelled to end early.</param>
     /// <returns>
-    /// The number of rows processed. Less than <paramref name="most"/> means that there is nothing more to do now.
+    /// The number of rows processed. Less than <paramref name="max"/> means that there is nothing more to do now.
     /// </returns>
-    long Settle(long most, long room, CancellationToken stop) => 0;
+    long Settle(long max, long freeSpace, CancellationToken stop) => 0;
 
     /// <summary>
     /// Rewrites files with many deleted rows, so that scans need not skip them, and closes the files of responses that
     /// were sent. One thread at a time may call it, concurrently with all other methods.
     /// </summary>
-    /// <param name="room">Returns the disk space that it may use temporarily.</param>
+    /// <param name="freeSpace">Returns the disk space that it may use temporarily.</param>
     /// <returns>Whether it rewrote files.</returns>
-    bool Tidy(Func<long> room) => false;
+    bool Tidy(Func<long> freeSpace) => false;
 
     /// <summary>
     /// Removes some of the history that no revision from <see cref="IRowReader.OldestRevision"/> on needs. One thread
     /// at a time may call it, concurrently with all other methods. Open readers are not affected.
     /// </summary>
-    /// <param name="most">
+    /// <param name="max">
     /// The approximate maximum number of versions and changes. A transaction is always processed completely.
     /// </param>
     /// <param name="stop">Cancelled to end early, between two transactions.</param>
     /// <returns>
-    /// The number removed. Less than <paramref name="most"/> means that nothing is left, or that the call was
+    /// The number removed. Less than <paramref name="max"/> means that nothing is left, or that the call was
     /// cancelled.
     /// </returns>
-    long SweepHistory(long most, CancellationToken stop);
+    long SweepHistory(long max, CancellationToken stop);
 
     /// <summary>The approximate number of bytes that are only in memory, and will soon need disk space.</summary>
-    long Unwritten => 0;
+    long UnflushedBytes => 0;
 
     /// <summary>
     /// The free disk space that rewriting files needs, because the old files are deleted only after the new ones are
     /// written.
     /// </summary>
-    long WorkingRoom => 0;
+    long WorkingSpace => 0;
 
     /// <summary>
     /// The memory that the indexes, filters and key bounds of the files use outside the cache. Expensive to compute.
@@ -127,14 +127,14 @@ public interface IStateMachine : IDisposable
     long MemoryOfGuards => 0;
 
     /// <summary>The store's statistics, for metrics. Safe from any thread.</summary>
-    StoreFigures Figures => StoreFigures.None;
+    StoreFigures Statistics => StoreFigures.None;
 
     /// <summary>
     /// Sets the disk space that temporary work, such as rewriting files, may use. Work that does not fit is postponed.
     /// Call it again when the free space changes. Safe from any thread.
     /// </summary>
-    /// <param name="room">The available bytes; 0 or less for none.</param>
-    void Limit(long room)
+    /// <param name="freeSpace">The available bytes; 0 or less for none.</param>
+    void SetAvailableSpace(long freeSpace)
     {
     }
 
@@ -150,7 +150,7 @@ public interface IStateMachine : IDisposable
     /// </param>
     /// <param name="stop">Cancelled to end early, between two steps.</param>
     /// <returns>False if some of the work was skipped for lack of free space.</returns>
-    bool GiveBack(Func<long> free, bool all, CancellationToken stop) => true;
+    bool ReclaimSpace(Func<long> free, bool all, CancellationToken stop) => true;
 
     /// <summary>
     /// Creates a copy of everything applied so far. Safe from any thread, concurrently with all other methods;
@@ -171,11 +171,11 @@ public interface IStateMachine : IDisposable
     /// <param name="folder">
     /// The copy, which is the store from now on. The folder used before is left as it is.
     /// </param>
-    /// <param name="left">
+    /// <param name="onReleased">
     /// Called once, when the previous folder is no longer in use and may be removed: when its last reader is disposed,
     /// or before this method returns if it has no readers.
     /// </param>
     /// <exception cref="InvariantException">The copy is behind <see cref="Applied"/>; nothing was changed.</exception>
     /// <exception cref="Storage.StorageException">The copy can't be used; nothing was changed.</exception>
-    void SwitchTo(string folder, Action? left = null);
+    void SwitchTo(string folder, Action? onReleased = null);
 }

@@ -6,11 +6,11 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 public sealed class LeaseMemory
 {
-    private const int MostLeases = 16_384;
+    private const int MaxLeases = 16_384;
 
     // Only a scan sees the puts made through other nodes, so each node scans again after it has added this fraction of
     // the budget.
-    private const int Walks = 16;
+    private const int ScansPerBudget = 16;
 
     private readonly Dictionary<long, (long Walked, long Added)> _known = [];
 
@@ -18,15 +18,15 @@ public sealed class LeaseMemory
     /// <param name="rows">The rows.</param>
     /// <param name="lease">The lease's id.</param>
     /// <param name="puts">The rows that are put on it.</param>
-    /// <param name="most">The budget. A result above it always comes from a fresh scan.</param>
+    /// <param name="budget">The budget. A result above it always comes from a fresh scan.</param>
     /// <returns>The sum; it may be 0 when the lease has all these rows already.</returns>
-    public long With(IRowReader rows, long lease, IEnumerable<(string Table, ReadOnlyMemory<byte> Key)> puts, long most)
+    public long EstimateWith(IRowReader rows, long lease, IEnumerable<(string Table, ReadOnlyMemory<byte> Key)> puts, long budget)
     {
         var added = puts.Sum(static put => RemovalMemory.OfLeasedRow(put.Key.Length));
         lock (_known)
         {
             if (_known.TryGetValue(lease, out var known)
-                && known.Added + added <= Math.Min(most / Walks, most - known.Walked))
+                && known.Added + added <= Math.Min(budget / ScansPerBudget, budget - known.Walked))
             {
                 _known[lease] = (known.Walked, known.Added + added);
                 return known.Walked + known.Added + added;
@@ -42,17 +42,17 @@ public sealed class LeaseMemory
             return 0;
         }
 
-        var walked = rows.RowsOfLease(lease).Sum(static row => RemovalMemory.OfLeasedRow(row.Key.Length));
+        var scanned = rows.RowsOfLease(lease).Sum(static row => RemovalMemory.OfLeasedRow(row.Key.Length));
         lock (_known)
         {
-            if (_known.Count >= MostLeases)
+            if (_known.Count >= MaxLeases)
             {
                 _known.Clear();
             }
 
-            _known[lease] = (walked, walked + added <= most ? added : 0);
+            _known[lease] = (scanned, scanned + added <= budget ? added : 0);
         }
 
-        return walked + added;
+        return scanned + added;
     }
 }

@@ -11,7 +11,7 @@ internal static class Lookahead
     /// <summary>Announces the rows of an entry's single puts and deletes.</summary>
     public static void Expect(this IRowChanges rows, EntryReader entry)
     {
-        while (entry.Header.Count > 1 && entry.NextOfOneRow(out var write))
+        while (entry.Header.Count > 1 && entry.NextSingleRowWrite(out var write))
         {
             rows.Expect(write.Table, write.Key);
         }

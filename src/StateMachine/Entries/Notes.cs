@@ -16,11 +16,11 @@ public static class Notes
     private const string KeyValue = "kv";
 
     /// <summary>The transaction that records that etcd clients use this cluster.</summary>
-    public static Transaction NoteEtcdClients { get; } = Transaction.Of(
+    public static Transaction RecordEtcdClients { get; } = Transaction.Of(
         new Operation.Get(Table, EtcdClients.ToArray()));
 
     /// <summary>The transaction that forgets the last write which the quota of <c>kv</c> rejected.</summary>
-    public static Transaction ForgetRefusal { get; } = Transaction.Of(new Operation.Get(Table, Refusal.ToArray()));
+    public static Transaction ForgetRejection { get; } = Transaction.Of(new Operation.Get(Table, Rejection.ToArray()));
 
     internal static ReadOnlySpan<byte> EtcdClients => "etcd-clients"u8;
 
@@ -29,29 +29,29 @@ public static class Notes
     /// <summary>The key prefix that sets the id offset. Clients can't use it, because it contains a NUL.</summary>
     private static ReadOnlySpan<byte> SetIdOffset => "id-offset\0"u8;
 
-    private static ReadOnlySpan<byte> Refusal => "refused-write"u8;
+    private static ReadOnlySpan<byte> Rejection => "refused-write"u8;
 
     /// <summary>Whether etcd's clients have used this cluster.</summary>
-    public static bool HasEtcdClients(IRowReader rows) => rows.Note(EtcdClients).Length > 0;
+    public static bool HasEtcdClients(IRowReader rows) => rows.ReadNote(EtcdClients).Length > 0;
 
     /// <summary>
     /// The offset that is added to a revision to form a fence or a lease id. It is 0 until a restore or a recovery,
     /// after which revision numbers are used again.
     /// </summary>
-    public static long IdOffsetOf(IRowReader rows) => ReadIdOffset(rows.Note(IdOffset));
+    public static long IdOffsetOf(IRowReader rows) => ReadIdOffset(rows.ReadNote(IdOffset));
 
     /// <summary>Encodes the transaction that sets <see cref="IdOffsetOf"/>.</summary>
     public static byte[] EncodeIdOffset(long offset)
     {
         byte[] key = [.. SetIdOffset, .. new byte[sizeof(long)]];
         BinaryPrimitives.WriteInt64LittleEndian(key.AsSpan(SetIdOffset.Length), offset);
-        return EntryCodec.EncodeTransactionOf(FirstWithIdOffset, Transaction.Of(new Operation.Get(Table, key)));
+        return EntryCodec.EncodeTransactionWithFormat(FirstWithIdOffset, Transaction.Of(new Operation.Get(Table, key)));
     }
 
     /// <summary>Whether the last write that the quota of <c>kv</c> rejected would still be rejected.</summary>
     public static bool IsOverQuota(IRowReader rows)
     {
-        if (rows.Note(Refusal) is not { Length: 2 * sizeof(long) } note
+        if (rows.ReadNote(Rejection) is not { Length: 2 * sizeof(long) } note
             || rows.Get(SystemTables.Tables, "kv"u8, rows.Position.Revision) is not { } definition)
         {
             return false;
@@ -61,12 +61,12 @@ public static class Notes
             BinaryPrimitives.ReadInt64LittleEndian(note),
             BinaryPrimitives.ReadInt64LittleEndian(note.AsSpan(sizeof(long))));
         var quotas = new Quotas();
-        quotas.Follow(KeyValue, definition.Value.Span);
-        return quotas.Find(KeyValue)?.Refuse(KeyValue, rows.SizeOf(KeyValue), change) is not null;
+        quotas.Update(KeyValue, definition.Value.Span);
+        return quotas.Find(KeyValue)?.FindViolation(KeyValue, rows.SizeOf(KeyValue), change) is not null;
     }
 
     /// <summary>Writes a note if the transaction is one of those that set a note.</summary>
-    internal static void Follow(IRowChanges rows, Transaction transaction)
+    internal static void ApplyIfNote(IRowChanges rows, Transaction transaction)
     {
         if (transaction.Then is not [Operation.Get { Table: Table, Key: var name }])
         {
@@ -75,11 +75,11 @@ public static class Notes
 
         if (name.Span.SequenceEqual(EtcdClients))
         {
-            rows.Note(EtcdClients, [1]);
+            rows.WriteNote(EtcdClients, [1]);
         }
-        else if (name.Span.SequenceEqual(Refusal))
+        else if (name.Span.SequenceEqual(Rejection))
         {
-            rows.Note(Refusal, []);
+            rows.WriteNote(Rejection, []);
         }
         else if (name.Length == SetIdOffset.Length + sizeof(long) && name.Span.StartsWith(SetIdOffset))
         {
@@ -91,14 +91,14 @@ public static class Notes
         note.Length == sizeof(long) ? BinaryPrimitives.ReadInt64LittleEndian(note) : 0;
 
     /// <summary>Records a change that the quota of <c>kv</c> rejected.</summary>
-    internal static void Refused(IRowChanges rows, string table, TableSize change)
+    internal static void RecordRejection(IRowChanges rows, string table, TableSize change)
     {
         if (table == KeyValue)
         {
             Span<byte> note = stackalloc byte[2 * sizeof(long)];
             BinaryPrimitives.WriteInt64LittleEndian(note, change.Rows);
             BinaryPrimitives.WriteInt64LittleEndian(note[sizeof(long)..], change.Bytes);
-            rows.Note(Refusal, note);
+            rows.WriteNote(Rejection, note);
         }
     }
 }

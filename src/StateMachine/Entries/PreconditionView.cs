@@ -38,8 +38,8 @@ public readonly ref struct PreconditionView
         PreconditionKind.None => true,
         PreconditionKind.Exists => revision > 0,
         PreconditionKind.Absent => revision == 0,
-        PreconditionKind.RevisionIn => revision > 0 && Names(revision),
-        PreconditionKind.RevisionNotIn => revision == 0 || !Names(revision),
+        PreconditionKind.RevisionIn => revision > 0 && Contains(revision),
+        PreconditionKind.RevisionNotIn => revision == 0 || !Contains(revision),
         _ => throw new InvariantException($"unknown precondition {Kind}"),
     };
 
@@ -55,7 +55,7 @@ public readonly ref struct PreconditionView
         return new Precondition(Kind, [.. revisions]);
     }
 
-    private bool Names(long revision)
+    private bool Contains(long revision)
     {
         for (var rest = _revisions; !rest.IsEmpty; rest = rest[8..])
         {

@@ -24,7 +24,7 @@ internal readonly record struct Quota(long? Rows, long? Bytes)
     /// <param name="table">The table's name.</param>
     /// <param name="before">The table's current size.</param>
     /// <param name="change">The change in size.</param>
-    public string? Refuse(string table, TableSize before, TableSize change)
+    public string? FindViolation(string table, TableSize before, TableSize change)
     {
         var after = before + change;
         if (IsLeaderless && change.Rows > 0)
@@ -34,43 +34,43 @@ internal readonly record struct Quota(long? Rows, long? Bytes)
 
         if (change.Rows > 0 && Rows is { } rows && after.Rows > rows)
         {
-            return Say("rows", "maxRows", rows, before.Rows, after.Rows);
+            return Describe("rows", "maxRows", rows, before.Rows, after.Rows);
         }
 
         if (change.Bytes > 0 && Bytes is { } bytes && after.Bytes > bytes)
         {
-            return Say("bytes of keys and values", "maxBytes", bytes, before.Bytes, after.Bytes);
+            return Describe("bytes of keys and values", "maxBytes", bytes, before.Bytes, after.Bytes);
         }
 
         return null;
 
-        string Say(string what, string name, long most, long now, long then) => string.Create(
-            NumberFormatInfo.InvariantInfo, $"table '{table}' may hold {most} {what} ({name}), and holds {now}: this would make it {then}");
+        string Describe(string what, string name, long max, long now, long then) => string.Create(
+            NumberFormatInfo.InvariantInfo, $"table '{table}' may hold {max} {what} ({name}), and holds {now}: this would make it {then}");
     }
 }
 
 /// <summary>An in-memory cache of the quotas in the table definitions, which are the rows of <c>$tables</c>.</summary>
 internal sealed class Quotas
 {
-    private readonly Dictionary<string, Quota> _of = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, Quota> _byTable = new(StringComparer.Ordinal);
 
     /// <summary>Whether any table has one.</summary>
-    public bool Any => _of.Count > 0;
+    public bool Any => _byTable.Count > 0;
 
     /// <summary>Counts the writes and deletes of definitions of tables without a leader.</summary>
     public long LeaderlessChanges { get; private set; }
 
     /// <summary>Returns a table's quota; null if it has none.</summary>
-    public Quota? Find(string table) => _of.TryGetValue(table, out var quota) ? quota : null;
+    public Quota? Find(string table) => _byTable.TryGetValue(table, out var quota) ? quota : null;
 
     /// <summary>Whether a put leaves its table within its quota.</summary>
     /// <param name="rows">The rows. The put's row must be the one that was last looked up.</param>
-    /// <param name="held">The current metadata of that row.</param>
+    /// <param name="current">The current metadata of that row.</param>
     /// <param name="put">The put.</param>
-    public bool Fits(IRowChanges rows, in RowMetadata held, in TransactionView put)
+    public bool Fits(IRowChanges rows, in RowMetadata current, in TransactionView put)
     {
         var table = Names.Of(put.Table);
-        return Find(table)?.Refuse(table, rows.SizeOf(put.Table), held.Exists
+        return Find(table)?.FindViolation(table, rows.SizeOf(put.Table), current.Exists
             ? new TableSize(0, put.Value.Length - rows.FoundValue.Length)
             : new TableSize(1, put.Key.Length + put.Value.Length)) is null;
     }
@@ -78,9 +78,9 @@ internal sealed class Quotas
     /// <summary>Updates the cache after a table's definition was written or removed.</summary>
     /// <param name="table">The table's name.</param>
     /// <param name="definition">The definition; empty for none.</param>
-    public void Follow(string table, ReadOnlySpan<byte> definition)
+    public void Update(string table, ReadOnlySpan<byte> definition)
     {
-        LeaderlessChanges += _of.Remove(table, out var before) && before.IsLeaderless ? 1 : 0;
+        LeaderlessChanges += _byTable.Remove(table, out var before) && before.IsLeaderless ? 1 : 0;
         if (definition.IsEmpty)
         {
             return;
@@ -99,17 +99,17 @@ internal sealed class Quotas
         };
         if (quota != default)
         {
-            _of.Add(table, quota);
+            _byTable.Add(table, quota);
         }
 
         LeaderlessChanges += quota.IsLeaderless ? 1 : 0;
     }
 
-    /// <inheritdoc cref="Follow(string, ReadOnlySpan{byte})"/>
-    public void Follow(ReadOnlySpan<byte> table, ReadOnlySpan<byte> definition) => Follow(Encoding.UTF8.GetString(table), definition);
+    /// <inheritdoc cref="Update(string, ReadOnlySpan{byte})"/>
+    public void Update(ReadOnlySpan<byte> table, ReadOnlySpan<byte> definition) => Update(Encoding.UTF8.GetString(table), definition);
 
     private static long? Number(JsonElement definition, string name) =>
-        definition.TryGetProperty(name, out var number) && number.ValueKind == JsonValueKind.Number && number.TryGetInt64(out var most)
-            ? most
+        definition.TryGetProperty(name, out var number) && number.ValueKind == JsonValueKind.Number && number.TryGetInt64(out var max)
+            ? max
             : null;
 }

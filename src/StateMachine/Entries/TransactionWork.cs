@@ -15,16 +15,16 @@ public sealed class TransactionWork(IRowReader rows)
     public const long Maximum = 1_000_000;
 
     /// <summary>A removal of this many rows already runs alone, so counting further would change nothing.</summary>
-    private const int MostOfRemoval = 1 << 17;
+    private const int MaxRemovalWork = 1 << 17;
 
     private const int RowsPerStep = 1024;
     private const int BytesPerUnit = 2048;
     private const int ParsedBytesPerUnit = 256;
 
     private readonly Dictionary<(string Table, string Key), VisitedRow> _visited = [];
-    private readonly Dictionary<(string Table, string Start, string End), long> _walked = [];
+    private readonly Dictionary<(string Table, string Start, string End), long> _workByRange = [];
     private readonly List<Operation.DeleteRange> _deletes = [];
-    private long _mostTombstones;
+    private long _maxTombstones;
 
     /// <summary>All work so far.</summary>
     public long Total { get; private set; }
@@ -47,8 +47,8 @@ public sealed class TransactionWork(IRowReader rows)
     /// <summary>
     /// Whether a transaction scans a range, so that its work can be estimated only from the newest rows.
     /// </summary>
-    public static bool WalksRanges(Transaction transaction) =>
-        WalksRanges(transaction.If, transaction.Then, transaction.Else);
+    public static bool ScansRanges(Transaction transaction) =>
+        ScansRanges(transaction.If, transaction.Then, transaction.Else);
 
     /// <summary>Whether the transactions could be slow for some content of the store. Reads no rows.</summary>
     /// <remarks>A single visit of a long row counts, because many requests share an entry.</remarks>
@@ -60,12 +60,12 @@ public sealed class TransactionWork(IRowReader rows)
     /// </summary>
     public IEnumerable<bool> Add(Transaction transaction) => Add(transaction.If, transaction.Then, transaction.Else);
 
-    private static bool WalksRanges(
+    private static bool ScansRanges(
         ImmutableArray<Condition> conditions, ImmutableArray<Operation> then, ImmutableArray<Operation> otherwise) =>
-        conditions.Any(static condition => condition.End is not null) || then.Any(Walks) || otherwise.Any(Walks);
+        conditions.Any(static condition => condition.End is not null) || then.Any(Scans) || otherwise.Any(Scans);
 
-    private static bool Walks(Operation operation) => operation is Operation.Range or Operation.DeleteRange
-        || (operation is Operation.Choose choose && WalksRanges(choose.If, choose.Then, choose.Else));
+    private static bool Scans(Operation operation) => operation is Operation.Range or Operation.DeleteRange
+        || (operation is Operation.Choose choose && ScansRanges(choose.If, choose.Then, choose.Else));
 
     private static bool ReadsRows(Operation operation) => operation is Operation.Choose or Operation.Range
         or Operation.DeleteRange or Operation.Get or Operation.Patch or Operation.Add or Operation.Append
@@ -84,7 +84,7 @@ public sealed class TransactionWork(IRowReader rows)
         conditions.SelectMany(Add).Concat(then.Concat(otherwise).SelectMany(Add));
 
     private IEnumerable<bool> Add(Condition condition) => condition.End is { } end
-        ? WalkAll(condition.Table, new KeyRange(condition.Key, end))
+        ? ScanAll(condition.Table, new KeyRange(condition.Key, end))
         : Visit(condition.Table, condition.Key, IsParsed(condition), growth: 0);
 
     private IEnumerable<bool> Add(Operation operation) => operation switch
@@ -152,7 +152,7 @@ public sealed class TransactionWork(IRowReader rows)
 
         var count = 0L;
         var bytes = 0L;
-        foreach (var row in Walk(range.Table, keys, range.Descending))
+        foreach (var row in Scan(range.Table, keys, range.Descending))
         {
             yield return true;
             bytes += row.Key.Length + (range.KeysOnly ? 0 : row.Value.Length);
@@ -168,24 +168,24 @@ public sealed class TransactionWork(IRowReader rows)
         var keys = new KeyRange(delete.Start, delete.End);
         var isRepeated = IsDeletedBefore(delete.Table, keys);
         _deletes.Add(delete);
-        return isRepeated ? WalkAll(delete.Table, keys) : WalkToRemove(delete.Table, keys);
+        return isRepeated ? ScanAll(delete.Table, keys) : ScanToRemove(delete.Table, keys);
     }
 
     private bool IsCountedAtOnce(string table, KeyRange keys)
     {
-        var before = rows.PassedTombstones;
-        var count = rows.CountAtOnce(table, keys, rows.Position.Revision);
-        CountTombstones(rows.PassedTombstones - before, earlier: 0);
+        var before = rows.SkippedTombstones;
+        var count = rows.CountFromIndex(table, keys, rows.Position.Revision);
+        CountTombstones(rows.SkippedTombstones - before, earlier: 0);
         return count is not null;
     }
 
-    private IEnumerable<bool> WalkToRemove(string table, KeyRange keys)
+    private IEnumerable<bool> ScanToRemove(string table, KeyRange keys)
     {
-        for (long count = RowsPerStep; count == RowsPerStep && Total < MostOfRemoval;)
+        for (long count = RowsPerStep; count == RowsPerStep && Total < MaxRemovalWork;)
         {
-            var before = rows.PassedTombstones;
+            var before = rows.SkippedTombstones;
             count = rows.Count(table, ref keys, rows.Position.Revision, RowsPerStep);
-            Count(count + rows.PassedTombstones - before, isLimited: false);
+            Count(count + rows.SkippedTombstones - before, isLimited: false);
             yield return true;
         }
     }
@@ -194,50 +194,50 @@ public sealed class TransactionWork(IRowReader rows)
         earlier.Table == table && IsBefore(keys.Start, earlier.End) && IsBefore(earlier.Start, keys.End));
 
     /// <summary>Counts a whole range. Each range is scanned once, however often it is named.</summary>
-    private IEnumerable<bool> WalkAll(string table, KeyRange keys)
+    private IEnumerable<bool> ScanAll(string table, KeyRange keys)
     {
         var name = (table, TextOf(keys.Start), TextOf(keys.End));
-        if (_walked.TryGetValue(name, out var work))
+        if (_workByRange.TryGetValue(name, out var work))
         {
             Count(work, isLimited: true);
         }
         else
         {
             var before = Total;
-            foreach (var _ in Walk(table, keys, descending: false))
+            foreach (var _ in Scan(table, keys, descending: false))
             {
                 yield return true;
             }
 
-            _walked[name] = Total - before;
+            _workByRange[name] = Total - before;
         }
 
         yield return true;
     }
 
-    private IEnumerable<Row> Walk(string table, KeyRange keys, bool descending)
+    private IEnumerable<Row> Scan(string table, KeyRange keys, bool descending)
     {
         if (!IsBefore(keys.Start, keys.End))
         {
             yield break;
         }
 
-        using var walk = rows.Range(table, keys, rows.Position.Revision, descending).GetEnumerator();
+        using var iterator = rows.Range(table, keys, rows.Position.Revision, descending).GetEnumerator();
         var tombstones = 0L;
         while (true)
         {
             // The caller may switch threads between two steps, so tombstones are measured for each step.
-            var before = rows.PassedTombstones;
-            var stands = walk.MoveNext();
-            var passed = rows.PassedTombstones - before;
+            var before = rows.SkippedTombstones;
+            var hasRow = iterator.MoveNext();
+            var passed = rows.SkippedTombstones - before;
             CountTombstones(passed, tombstones);
             tombstones += passed;
-            if (!stands)
+            if (!hasRow)
             {
                 yield break;
             }
 
-            var row = walk.Current;
+            var row = iterator.Current;
             Count(1 + ((row.Key.Length + row.Value.Length) / BytesPerUnit), isLimited: true);
             yield return row;
         }
@@ -260,8 +260,8 @@ public sealed class TransactionWork(IRowReader rows)
     /// </summary>
     private void CountTombstones(long passed, long earlier)
     {
-        var free = Math.Max(0, earlier + passed - _mostTombstones);
-        _mostTombstones += free;
+        var free = Math.Max(0, earlier + passed - _maxTombstones);
+        _maxTombstones += free;
         Count(free, isLimited: false);
         Count(passed - free, isLimited: true);
     }

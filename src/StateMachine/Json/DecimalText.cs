@@ -14,7 +14,7 @@ internal readonly struct DecimalText
     public const int MaximumDigits = 1000;
 
     // Larger exponents are clamped to this value. No text has enough digits to make up the difference.
-    private const long FarthestExponent = 1_000_000_000_000_000_000;
+    private const long MaxExponent = 1_000_000_000_000_000_000;
 
     private readonly bool _negative;
     private readonly byte[] _digits;
@@ -44,8 +44,8 @@ internal readonly struct DecimalText
         number = Zero;
         var rest = text;
         var negative = Take(ref rest, "-"u8);
-        var whole = TakeDigits(ref rest);
-        if (whole.IsEmpty || (whole.Length > 1 && whole[0] == '0'))
+        var integer = TakeDigits(ref rest);
+        if (integer.IsEmpty || (integer.Length > 1 && integer[0] == '0'))
         {
             return false;
         }
@@ -62,7 +62,7 @@ internal readonly struct DecimalText
             return false;
         }
 
-        byte[] digits = [.. whole, .. fraction];
+        byte[] digits = [.. integer, .. fraction];
         number = new DecimalText(negative, digits.AsSpan().TrimStart((byte)'0').ToArray(), fraction.Length, exponent);
         return rest.IsEmpty;
     }
@@ -87,32 +87,32 @@ var othersSign = other.Sign();
     }
 
     /// <summary>A canonical text, which is the same exactly for equal numbers.</summary>
-    public string Identity() => _digits.Length == 0 ? "0" : string.Create(
+    public string CanonicalText() => _digits.Length == 0 ? "0" : string.Create(
         NumberFormatInfo.InvariantInfo,
         $"{(_negative ? "-" : "")}{Encoding.ASCII.GetString(_digits.AsSpan().TrimEnd((byte)'0'))}e{Magnitude}");
 
     /// <summary>Adds, keeping the longer fraction.</summary>
     /// <param name="other">What is added.</param>
     /// <param name="sum">The sum, without an exponent.</param>
-    /// <param name="mostWhole">The maximum number of digits before the point.</param>
+    /// <param name="maxIntegerDigits">The maximum number of digits before the point.</param>
     /// <returns>False if an operand or the sum exceeds the limit.</returns>
-    public bool TryAdd(in DecimalText other, out byte[] sum, int mostWhole = MaximumDigits)
+    public bool TryAdd(in DecimalText other, out byte[] sum, int maxIntegerDigits = MaximumDigits)
     {
         sum = [];
-        if (!IsWithin(mostWhole) || !other.IsWithin(mostWhole))
+        if (!IsWithin(maxIntegerDigits) || !other.IsWithin(maxIntegerDigits))
         {
             return false;
         }
 
         var scale = (int)Math.Max(0, Math.Max(Scale, other.Scale));
-        var whole = Whole(scale) + other.Whole(scale);
-        var digits = BigInteger.Abs(whole).ToString(NumberFormatInfo.InvariantInfo).PadLeft(scale + 1, '0');
-        if (digits.Length - scale > mostWhole)
+        var integer = ToScaledInteger(scale) + other.ToScaledInteger(scale);
+        var digits = BigInteger.Abs(integer).ToString(NumberFormatInfo.InvariantInfo).PadLeft(scale + 1, '0');
+        if (digits.Length - scale > maxIntegerDigits)
         {
             return false;
         }
 
-        var text = new StringBuilder(whole.Sign < 0 ? "-" : "").Append(digits);
+        var text = new StringBuilder(integer.Sign < 0 ? "-" : "").Append(digits);
         if (scale > 0)
         {
             text.Insert(text.Length - scale, '.');
@@ -149,8 +149,8 @@ var othersSign = other.Sign();
         var digits = TakeDigits(ref rest);
         foreach (var digit in digits)
         {
-            exponent = Math.Min(FarthestExponent, (exponent * 10) + (digit - '0'));
-            if (exponent == FarthestExponent)
+            exponent = Math.Min(MaxExponent, (exponent * 10) + (digit - '0'));
+            if (exponent == MaxExponent)
             {
                 break;
             }
@@ -175,20 +175,20 @@ return -1;
 return 1;
 }
 
-    private bool IsWithin(int mostWhole) => Magnitude <= mostWhole && Scale <= MaximumDigits;
+    private bool IsWithin(int maxIntegerDigits) => Magnitude <= maxIntegerDigits && Scale <= MaximumDigits;
 
     /// <summary>
     /// The number times 10^scale. The scale must be at least <see cref="Scale"/>, so that the result is an integer.
     /// </summary>
-    private BigInteger Whole(int scale)
+    private BigInteger ToScaledInteger(int scale)
     {
         if (_digits.Length == 0)
         {
             return BigInteger.Zero;
         }
 
-        var whole = BigInteger.Parse(Encoding.ASCII.GetString(_digits), NumberStyles.None, NumberFormatInfo.InvariantInfo)
+        var integer = BigInteger.Parse(Encoding.ASCII.GetString(_digits), NumberStyles.None, NumberFormatInfo.InvariantInfo)
             * BigInteger.Pow(10, (int)(scale - Scale));
-        return _negative ? -whole : whole;
+        return _negative ? -integer : integer;
     }
 }

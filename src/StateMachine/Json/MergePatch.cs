@@ -59,41 +59,41 @@ public static class MergePatch
     private static List<Member> Members(JsonElement target, JsonElement patch, JsonElement missing)
     {
         var members = new List<Member>();
-        var places = new Dictionary<string, int>(StringComparer.Ordinal);
+        var indexByName = new Dictionary<string, int>(StringComparer.Ordinal);
         if (target.ValueKind == JsonValueKind.Object)
         {
             foreach (var property in target.EnumerateObject())
             {
-                Place(property) = new Member(property, property.Value, default);
+                SlotFor(property) = new Member(property, property.Value, default);
             }
         }
 
         if (missing.ValueKind == JsonValueKind.Object)
         {
-            foreach (var property in missing.EnumerateObject().Where(property => !places.ContainsKey(property.Name)))
+            foreach (var property in missing.EnumerateObject().Where(property => !indexByName.ContainsKey(property.Name)))
             {
-                Place(property) = new Member(property, property.Value, default);
+                SlotFor(property) = new Member(property, property.Value, default);
             }
         }
 
         foreach (var property in patch.EnumerateObject())
         {
-            ref var member = ref Place(property);
+            ref var member = ref SlotFor(property);
             member = new Member(member.Target.ValueKind == JsonValueKind.Undefined ? property : member.Property, member.Target, property.Value);
         }
 
         return members;
 
-        ref Member Place(in JsonProperty property)
+        ref Member SlotFor(in JsonProperty property)
         {
-            if (!places.TryGetValue(property.Name, out var place))
+            if (!indexByName.TryGetValue(property.Name, out var index))
             {
-                place = members.Count;
-                places.Add(property.Name, place);
+                index = members.Count;
+                indexByName.Add(property.Name, index);
                 members.Add(default);
             }
 
-            return ref CollectionsMarshal.AsSpan(members)[place];
+            return ref CollectionsMarshal.AsSpan(members)[index];
         }
     }
 

@@ -26,7 +26,7 @@ internal static class UserJson
             var reader = new Utf8JsonReader(json.Span, new JsonReaderOptions { MaxDepth = MaximumDepth });
             while (reader.Read())
             {
-                if (reader.ValueIsEscaped && !IsPaired(reader.ValueSpan))
+                if (reader.ValueIsEscaped && !HasPairedSurrogates(reader.ValueSpan))
                 {
                     return null;
                 }
@@ -64,7 +64,7 @@ internal static class UserJson
     }
 
     // Checks that escaped surrogates come in pairs: \uD800 to \uDBFF, followed by \uDC00 to \uDFFF.
-    private static bool IsPaired(ReadOnlySpan<byte> escaped)
+    private static bool HasPairedSurrogates(ReadOnlySpan<byte> escaped)
     {
         var awaitsSecond = false;
         while (!escaped.IsEmpty)

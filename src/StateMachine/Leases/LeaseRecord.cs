@@ -41,7 +41,7 @@ public sealed record LeaseRecord(long TtlMs, bool Implicit, long Created, string
     public long SharedId { get; init; }
 
     /// <summary>How many rows it may have.</summary>
-    public int MostRows => IsLarge ? MaximumRowsOfLarge : MaximumRows;
+    public int MaxRows => IsLarge ? MaximumRowsOfLarge : MaximumRows;
 
     /// <summary>The scopes that its creator's token is limited to; empty for no limit.</summary>
     public ImmutableArray<string> On { get; init; } = [];
@@ -63,7 +63,7 @@ public sealed record LeaseRecord(long TtlMs, bool Implicit, long Created, string
             .Select(row => (IdOf(row.Key.Span), row.Created, Read(row.Value.Span)));
 
     /// <summary>The TTLs of all leases of a view.</summary>
-    public static List<(long Id, long Created, TimeSpan Term)> Lengths(IRowReader view) =>
+    public static List<(long Id, long Created, TimeSpan Term)> AllTtls(IRowReader view) =>
         [.. All(view).Select(static lease => (lease.Id, lease.Created, TimeSpan.FromMilliseconds(lease.Lease.TtlMs)))];
 
     /// <summary>Reads a lease's row.</summary>

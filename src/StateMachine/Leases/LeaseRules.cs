@@ -10,10 +10,10 @@ internal static class LeaseRules
 
     /// <summary>Creates a lease with a generated id.</summary>
     /// <returns>Its id.</returns>
-    public static long Make(ITransactionRows rows, long ttlMs, string? owner, bool isImplicit = false)
+    public static long Create(ITransactionRows rows, long ttlMs, string? owner, bool isImplicit = false)
     {
-        var id = FreeId(rows);
-        Make(rows, id, new LeaseRecord(ttlMs, isImplicit, rows.Time, owner));
+        var id = FindUnusedId(rows);
+        Create(rows, id, new LeaseRecord(ttlMs, isImplicit, rows.Time, owner));
         return id;
     }
 
@@ -21,7 +21,7 @@ internal static class LeaseRules
     /// Finds an unused lease id. It starts at the transaction's new id, and probes in a fixed order if a client has
     /// already chosen that one.
     /// </summary>
-    public static long FreeId(ITransactionRows rows)
+    public static long FindUnusedId(ITransactionRows rows)
     {
         var id = rows.NewId;
         while (id == 0 || rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(id)) is not null)
@@ -33,7 +33,7 @@ internal static class LeaseRules
     }
 
     /// <summary>Stores a new lease.</summary>
-    public static void Make(ITransactionRows rows, long id, LeaseRecord lease) =>
+    public static void Create(ITransactionRows rows, long id, LeaseRecord lease) =>
         rows.Put(SystemTables.Leases, LeaseRecord.KeyOf(id), SystemTables.ContentType, lease.ToJson());
 
     /// <summary>
@@ -45,7 +45,7 @@ internal static class LeaseRules
         var ended = new HashSet<long>();
         var locks = new List<byte[]>();
         var found = new HashSet<ReadOnlyMemory<byte>>(KeysByBytes.Instance);
-        var gone = 0L;
+        var deletedRows = 0L;
         foreach (var id in ids)
         {
             if (rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(id)) is null || !ended.Add(id))
@@ -67,7 +67,7 @@ internal static class LeaseRules
                 }
                 else if (rows.Delete(table, key.Span))
                 {
-                    gone++;
+                    deletedRows++;
                 }
             }
 
@@ -78,9 +78,9 @@ internal static class LeaseRules
         // Update each lock once, in the order found, because the state hash depends on the order.
         foreach (var name in locks)
         {
-            LockRules.LoseLeases(rows, name, ended);
+            LockRules.RemoveEndedLeases(rows, name, ended);
         }
 
-        return (ended.Count, gone);
+        return (ended.Count, deletedRows);
     }
 }

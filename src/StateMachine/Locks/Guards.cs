@@ -34,7 +34,7 @@ internal sealed class Guards
     /// </summary>
     /// <param name="name">The lock's name.</param>
     /// <param name="value">The row's value; empty when it was removed.</param>
-    public void Follow(string name, ReadOnlySpan<byte> value)
+    public void Update(string name, ReadOnlySpan<byte> value)
     {
         if (_locks.Remove(name, out var before))
         {
@@ -63,7 +63,7 @@ internal sealed class Guards
     /// <param name="table">The table's name.</param>
     /// <param name="key">The key.</param>
     /// <param name="fences">The writer's fences, already validated.</param>
-    public string? Missing(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key, ReadOnlySpan<Fence> fences)
+    public string? FindMissingFence(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key, ReadOnlySpan<Fence> fences)
     {
         if (!_tableOf.TryGetValue(table, out var guarded))
         {
@@ -80,7 +80,7 @@ internal sealed class Guards
 
             if (prefixes.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(key[..length], out var locks))
             {
-                first = First(first, locks, fences);
+                first = FirstWithoutFence(first, locks, fences);
             }
         }
 
@@ -95,7 +95,7 @@ internal sealed class Guards
     /// <param name="start">The first key; empty for the first of the table.</param>
     /// <param name="end">The exclusive end; empty for no bound.</param>
     /// <param name="fences">The writer's fences, already validated.</param>
-    public string? Missing(
+    public string? FindMissingFence(
         ReadOnlySpan<byte> table, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, ReadOnlySpan<Fence> fences)
     {
         var isEmpty = !end.IsEmpty && start.SequenceCompareTo(end) >= 0;
@@ -109,9 +109,9 @@ internal sealed class Guards
         {
             foreach (var (prefix, locks) in prefixes)
             {
-                if (Meet(start, end, prefix))
+                if (Overlaps(start, end, prefix))
                 {
-                    first = First(first, locks, fences);
+                    first = FirstWithoutFence(first, locks, fences);
                 }
             }
         }
@@ -124,11 +124,11 @@ internal sealed class Guards
         BytesOfGuard + (2 * (name.Length + guard.Table.Length + guard.Prefix.Length))
         + Encoding.UTF8.GetByteCount(guard.Prefix);
 
-    private static bool Meet(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, ReadOnlySpan<byte> prefix) =>
+    private static bool Overlaps(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, ReadOnlySpan<byte> prefix) =>
         (end.IsEmpty || prefix.SequenceCompareTo(end) < 0)
         && (start.SequenceCompareTo(prefix) <= 0 || start.StartsWith(prefix));
 
-    private static string? First(string? first, SortedSet<string> locks, ReadOnlySpan<Fence> fences)
+    private static string? FirstWithoutFence(string? first, SortedSet<string> locks, ReadOnlySpan<Fence> fences)
     {
         foreach (var name in locks)
         {
@@ -137,7 +137,7 @@ internal sealed class Guards
                 return first;
             }
 
-            if (!IsGiven(name, fences))
+            if (!HasFence(name, fences))
             {
                 return name;
             }
@@ -146,7 +146,7 @@ internal sealed class Guards
         return first;
     }
 
-    private static bool IsGiven(string name, ReadOnlySpan<Fence> fences)
+    private static bool HasFence(string name, ReadOnlySpan<Fence> fences)
     {
         foreach (var fence in fences)
         {

@@ -31,7 +31,7 @@ public sealed record LockRow(ImmutableArray<Guard> Guards, long Fence, LockHolde
     /// Rows of this length or more are cached, because every waiter that joins or leaves would parse the whole queue
     /// again.
     /// </summary>
-    private const int WorthRemembering = 4096;
+    private const int MinCachedLength = 4096;
 
     // Shared by all threads, because other threads read the row that one has just written.
     private static volatile Remembered? _last;
@@ -43,7 +43,7 @@ public sealed record LockRow(ImmutableArray<Guard> Guards, long Fence, LockHolde
     /// <exception cref="InvariantException">The state machine did not write it.</exception>
     public static LockRow Read(ReadOnlySpan<byte> value)
     {
-        if (value.Length < WorthRemembering)
+        if (value.Length < MinCachedLength)
         {
             return Parse(value);
         }
@@ -112,7 +112,7 @@ public sealed record LockRow(ImmutableArray<Guard> Guards, long Fence, LockHolde
         json.End(']');
         json.End('}');
         var value = json.ToArray();
-        if (value.Length >= WorthRemembering)
+        if (value.Length >= MinCachedLength)
         {
             _last = new Remembered(value, this);
         }

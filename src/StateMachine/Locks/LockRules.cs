@@ -14,7 +14,7 @@ internal static class LockRules
     /// Removes the holder and the waiters whose leases have ended. If the holder is removed, the first remaining waiter
     /// gets the lock.
     /// </summary>
-    public static void LoseLeases(ITransactionRows rows, ReadOnlySpan<byte> key, HashSet<long> ended)
+    public static void RemoveEndedLeases(ITransactionRows rows, ReadOnlySpan<byte> key, HashSet<long> ended)
     {
         if (rows.Find(SystemTables.Locks, key) is not { } stored)
         {
@@ -42,7 +42,7 @@ internal static class LockRules
     /// <summary>The fence of a lock's present holder.</summary>
     /// <param name="value">The lock's row in <see cref="SystemTables.Locks"/>.</param>
     /// <returns>The fence; 0 when nobody holds the lock.</returns>
-    public static long HoldersFence(ReadOnlySpan<byte> value) =>
+    public static long CurrentFence(ReadOnlySpan<byte> value) =>
         LockRow.Read(value) is { Holder: not null } row ? row.Fence : 0;
 
     public static LockRow Read(ITransactionRows rows, string name) =>
@@ -63,13 +63,13 @@ internal static class LockRules
         return json.Length;
     }
 
-    public static int? PlaceOf(LockRow row, string owner)
+    public static int? QueuePositionOf(LockRow row, string owner)
     {
-        for (var place = 0; place < row.Waiters.Length; place++)
+        for (var position = 0; position < row.Waiters.Length; position++)
         {
-            if (row.Waiters[place].Owner == owner)
+            if (row.Waiters[position].Owner == owner)
             {
-                return place;
+                return position;
             }
         }
 
@@ -79,6 +79,6 @@ internal static class LockRules
     /// <summary>
     /// Combines guards. A guard stays until it is dropped explicitly, so a later holder can't lift it by omitting it.
     /// </summary>
-    public static ImmutableArray<Guard> Union(ImmutableArray<Guard> held, ImmutableArray<Guard> asked) =>
-        [.. held.Concat(asked).Distinct()];
+    public static ImmutableArray<Guard> Union(ImmutableArray<Guard> existing, ImmutableArray<Guard> requested) =>
+        [.. existing.Concat(requested).Distinct()];
 }

@@ -68,20 +68,20 @@ var row = LockRules.Read(rows, Name);
 
             if (row.Holder is not { } holder)
             {
-                holder = new LockHolder(Owner, MakeLease(rows, key), rows.Time);
+                holder = new LockHolder(Owner, CreateLease(rows, key), rows.Time);
                 LockRules.Save(rows, key, row with { Guards = LockRules.Union(row.Guards, guards), Fence = rows.NewId, Holder = holder });
                 return new OperationResult.LockHeld(rows.NewId, holder.Lease, holder.Since);
             }
 
             if (holder.Owner == Owner)
             {
-                SaveIfOther(rows, key, row, row with { Guards = LockRules.Union(row.Guards, guards) });
+                SaveIfGuardsChanged(rows, key, row, row with { Guards = LockRules.Union(row.Guards, guards) });
                 return new OperationResult.LockHeld(row.Fence, holder.Lease, holder.Since);
             }
 
-            if (LockRules.PlaceOf(row, Owner) is { } place)
+            if (LockRules.QueuePositionOf(row, Owner) is { } position)
             {
-                return Queued(row, holder, place);
+                return Queued(row, holder, position);
             }
 
             if (!Queue || row.Waiters.Length >= LockRow.MaximumWaiters)
@@ -89,7 +89,7 @@ var row = LockRules.Read(rows, Name);
                 return new OperationResult.LockTaken(holder.Owner, row.Fence, holder.Since);
             }
 
-            var waiter = new LockWaiter(Owner, MakeLease(rows, key), rows.Time, guards);
+            var waiter = new LockWaiter(Owner, CreateLease(rows, key), rows.Time, guards);
             row = row with { Waiters = row.Waiters.Add(waiter) };
             if (LockRules.Save(rows, key, row) > LockRow.MaximumLength)
             {
@@ -100,7 +100,7 @@ var row = LockRules.Read(rows, Name);
         }
 
         private protected override string Details() =>
-            $"{BytesText.Show(Name)} for {BytesText.Show(Owner)}{(Queue ? " or wait" : "")}";
+            $"{BytesText.Format(Name)} for {BytesText.Format(Owner)}{(Queue ? " or wait" : "")}";
 
         private protected override void WriteDetails(Utf8JsonWriter json)
         {
@@ -125,14 +125,14 @@ var row = LockRules.Read(rows, Name);
             json.WriteEndArray();
         }
 
-        private long MakeLease(Overlay rows, ReadOnlySpan<byte> key)
+        private long CreateLease(Overlay rows, ReadOnlySpan<byte> key)
         {
-            var lease = LeaseRules.Make(rows, TtlMs, Owner);
+            var lease = LeaseRules.Create(rows, TtlMs, Owner);
             rows.Attach(lease, SystemTables.Locks, key);
             return lease;
         }
 
-        private static void SaveIfOther(Overlay rows, ReadOnlySpan<byte> key, LockRow before, LockRow after)
+        private static void SaveIfGuardsChanged(Overlay rows, ReadOnlySpan<byte> key, LockRow before, LockRow after)
         {
             if (!before.Guards.SequenceEqual(after.Guards))
             {
@@ -140,8 +140,8 @@ var row = LockRules.Read(rows, Name);
             }
         }
 
-        private static OperationResult.LockQueued Queued(LockRow row, LockHolder holder, int place) =>
-            new(place + 1, row.Waiters[place].Lease, holder.Owner, row.Fence, holder.Since);
+        private static OperationResult.LockQueued Queued(LockRow row, LockHolder holder, int position) =>
+            new(position + 1, row.Waiters[position].Lease, holder.Owner, row.Fence, holder.Since);
 
         private static void WriteGuards(ByteWriter writer, ImmutableArray<Guard> guards)
         {

@@ -43,7 +43,7 @@ public abstract partial record Operation
     {
         private const int HidesShift = 3;
 
-        private static readonly byte[] NoObject = "{}"u8.ToArray();
+        private static readonly byte[] EmptyObject = "{}"u8.ToArray();
 
         /// <summary>The values of the member that count as missing.</summary>
         public HiddenValues Hides { get; init; }
@@ -110,7 +110,7 @@ return AddToValue(context.Rows, row);
         }
 
         private protected override string Details() =>
-            $"{ShowRow(Key)}{(Column is null ? "" : " " + BytesText.Show(Column))} {BytesText.Show(Amount.Span)}";
+            $"{FormatRow(Key)}{(Column is null ? "" : " " + BytesText.Format(Column))} {BytesText.Format(Amount.Span)}";
 
         private protected override void WriteDetails(Utf8JsonWriter json)
         {
@@ -136,17 +136,17 @@ return AddToValue(context.Rows, row);
 
         private OperationResult.Added? AddToColumn(Overlay rows, Row? row, string column)
         {
-            using var json = UserJson.TryParse(row?.Value ?? NoObject);
+            using var json = UserJson.TryParse(row?.Value ?? EmptyObject);
             if (json?.RootElement.ValueKind != JsonValueKind.Object)
             {
                 rows.Fail(FailureKind.NotAnObject, "the row's value is no JSON object");
                 return null;
             }
 
-            var isThere = json.RootElement.TryGetProperty(column, out var member) && !IsHidden(member.ValueKind);
-            var number = isThere && member.ValueKind != JsonValueKind.Null
+            var isPresent = json.RootElement.TryGetProperty(column, out var member) && !IsHidden(member.ValueKind);
+            var number = isPresent && member.ValueKind != JsonValueKind.Null
                 ? System.Runtime.InteropServices.JsonMarshal.GetRawUtf8Value(member)
-                : isThere || row is null || Missing.IsEmpty ? "0"u8
+                : isPresent || row is null || Missing.IsEmpty ? "0"u8
                 : Missing.Span;
             if (Sum(rows, number, $"column {column} is no number") is not { } sum)
             {
@@ -159,7 +159,7 @@ return AddToValue(context.Rows, row);
             patch.Write(":"u8);
             patch.Write(sum);
             patch.Write("}"u8);
-            row ??= new Row(Key, NoObject, SystemTables.ContentType, 0, 0, 0);
+            row ??= new Row(Key, EmptyObject, SystemTables.ContentType, 0, 0, 0);
             return Patch.Merge(rows, Table, row, patch.WrittenMemory, keepNulls: false) is { } version
                 ? new OperationResult.Added(sum, version)
                 : null;
@@ -172,7 +172,7 @@ return AddToValue(context.Rows, row);
             _ => Hides != HiddenValues.None,
         };
 
-        private byte[]? Sum(Overlay rows, ReadOnlySpan<byte> number, string otherwise)
+        private byte[]? Sum(Overlay rows, ReadOnlySpan<byte> number, string notANumberDetail)
         {
             if (!DecimalText.TryParse(Amount.Span, out var added))
             {
@@ -180,7 +180,7 @@ return AddToValue(context.Rows, row);
             }
             else if (!DecimalText.TryParse(number, out var before))
             {
-                rows.Fail(FailureKind.NotANumber, otherwise);
+                rows.Fail(FailureKind.NotANumber, notANumberDetail);
             }
             else if (before.TryAdd(added, out var sum))
             {

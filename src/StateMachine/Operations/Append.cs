@@ -13,11 +13,11 @@ public abstract partial record Operation
     /// <param name="Key">1 to 1,572,864 bytes.</param>
     /// <param name="Value">The bytes to add.</param>
     /// <param name="ContentType">The media type for a newly created row; null for none.</param>
-    /// <param name="Longest">
+    /// <param name="MaxLength">
     /// The maximum length of the resulting value. The entry carries the leader's limit, so that all replicas decide
     /// alike.
     /// </param>
-    public sealed record Append(string Table, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, string? ContentType, int Longest)
+    public sealed record Append(string Table, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, string? ContentType, int MaxLength)
         : Operation(Table)
     {
         internal override OperationKind Kind => OperationKind.Append;
@@ -37,17 +37,17 @@ public abstract partial record Operation
 var key = reader.ReadKey();
             var contentType = reader.Utf8Slice(reader.U8("content type length"), "content type");
             var longest = reader.U32("longest value");
-            reader.Require(longest <= Transaction.MaximumMadeValueLength, "longest value is beyond its limit");
+            reader.Require(longest <= Transaction.MaximumComputedValueLength, "longest value is beyond its limit");
             return new Append(table, key, reader.LongBytes("value"), contentType.IsEmpty ? null : Encoding.UTF8.GetString(contentType), (int)longest);
         }
 
         internal override void Write(ByteWriter writer)
         {
-            Invariant.Holds(Longest is >= 0 and <= Transaction.MaximumMadeValueLength, "the longest value is within its limit");
+            Invariant.Holds(MaxLength is >= 0 and <= Transaction.MaximumComputedValueLength, "the longest value is within its limit");
             writer.WriteTable(Table);
             writer.WriteKey(Key.Span);
             writer.TinyText(ContentType, FieldLimits.MaximumContentTypeLength, "a content type is within its limit");
-            writer.U32((uint)Longest);
+            writer.U32((uint)MaxLength);
             writer.LongBytes(Value.Span);
         }
 
@@ -56,9 +56,9 @@ var key = reader.ReadKey();
             var row = context.Rows.Find(Table, Key.Span);
             var before = row?.Value ?? default;
             var length = before.Length + Value.Length;
-            if (length > Longest)
+            if (length > MaxLength)
             {
-                return context.Fail(FailureKind.ResultTooLarge, $"the row's value would have {length} bytes, and may have {Longest}");
+                return context.Fail(FailureKind.ResultTooLarge, $"the row's value would have {length} bytes, and may have {MaxLength}");
             }
 
             byte[] value = [.. before.Span, .. Value.Span];
@@ -66,7 +66,7 @@ var key = reader.ReadKey();
             return new OperationResult.Written(Key, context.Rows.Put(Table, Key.Span, contentType, value, lease), lease);
         }
 
-        private protected override string Details() => $"{ShowRow(Key)} ({Value.Length} bytes)";
+        private protected override string Details() => $"{FormatRow(Key)} ({Value.Length} bytes)";
 
         private protected override void WriteDetails(Utf8JsonWriter json)
         {

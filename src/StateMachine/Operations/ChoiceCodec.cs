@@ -9,7 +9,7 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 internal static class ChoiceCodec
 {
-    private const byte OfRange = 0x80;
+    private const byte RangeFlag = 0x80;
 
     public static void Write(
         ByteWriter writer, ImmutableArray<Condition> conditions, ImmutableArray<Operation> then, ImmutableArray<Operation> otherwise)
@@ -52,23 +52,23 @@ internal static class ChoiceCodec
     // A lease's id is the transaction's revision, so a transaction can create only one.
     private static void CheckLeases(ImmutableArray<Operation> branch)
     {
-        var makers = 0;
+        var newLeases = 0;
 var ttl = 0L;
         foreach (var operation in branch)
         {
             if (operation is Operation.Put { Lease.TtlMs: > 0 } put)
             {
-                makers += ttl == 0 ? 1 : 0;
+                newLeases += ttl == 0 ? 1 : 0;
                 ttl = ttl == 0 ? put.Lease.TtlMs : ttl;
                 Invariant.Holds(ttl == put.Lease.TtlMs, "all new leases of a transaction are one");
             }
             else if (operation is Operation.GrantLease or Operation.AcquireLock)
             {
-                makers++;
+                newLeases++;
             }
         }
 
-        Invariant.Holds(makers <= 1, "a transaction makes at most one lease");
+        Invariant.Holds(newLeases <= 1, "a transaction makes at most one lease");
     }
 
     private static ImmutableArray<Operation> ReadBranch(scoped ref SpanReader reader)
@@ -88,13 +88,13 @@ var ttl = 0L;
     {
         Invariant.Holds(
             condition.Comparison is >= Comparison.Equal and <= Comparison.GreaterOrEqual, "a condition's comparison is known");
-        writer.U8((byte)((byte)condition.Subject | (condition.End is null ? 0 : OfRange)));
+        writer.U8((byte)((byte)condition.Subject | (condition.End is null ? 0 : RangeFlag)));
         writer.U8((byte)condition.Comparison);
         writer.WriteTable(condition.Table);
         writer.WriteKey(condition.Key.Span);
         if (condition.End is { } end)
         {
-            writer.WriteKey(end.Span, least: 0);
+            writer.WriteKey(end.Span, minLength: 0);
         }
 
         switch (condition.Subject)
@@ -141,13 +141,13 @@ var ttl = 0L;
         reader.Require(comparison is >= Comparison.Equal and <= Comparison.GreaterOrEqual, "comparison is unknown");
         var table = reader.ReadTable();
         var key = reader.ReadKey();
-        if ((kind & OfRange) == 0)
+        if ((kind & RangeFlag) == 0)
         {
             return ReadCondition(ref reader, (ConditionSubject)kind, comparison, table, key);
         }
 
-        var end = reader.ReadKey(least: 0);
-        return ReadCondition(ref reader, (ConditionSubject)(kind & ~OfRange), comparison, table, key) with { End = end };
+        var end = reader.ReadKey(minLength: 0);
+        return ReadCondition(ref reader, (ConditionSubject)(kind & ~RangeFlag), comparison, table, key) with { End = end };
     }
 
     private static Condition ReadCondition(

@@ -38,7 +38,7 @@ public abstract partial record Operation
             var results = new OperationResult[branch.Length];
             for (var at = 0; at < results.Length; at++)
             {
-                if (context.TryDo(branch[at]) is not { } result)
+                if (context.TryRun(branch[at]) is not { } result)
                 {
                     return null;
                 }
@@ -53,7 +53,7 @@ public abstract partial record Operation
         internal override string? FindGuard(in OperationContext context) => null;
 
         private protected override string Details() =>
-            $"{BytesText.Show(Table)}  then ({Show(Then)}) else ({Show(Else)})";
+            $"{BytesText.Format(Table)}  then ({DescribeBranch(Then)}) else ({DescribeBranch(Else)})";
 
         private protected override void WriteDetails(Utf8JsonWriter json)
         {
@@ -63,7 +63,7 @@ public abstract partial record Operation
             WriteBranch(json, "else", Else);
         }
 
-        private static string Show(ImmutableArray<Operation> branch) => string.Concat(branch.Select(operation => $"{operation.Describe()};"));
+        private static string DescribeBranch(ImmutableArray<Operation> branch) => string.Concat(branch.Select(operation => $"{operation.Describe()};"));
 
         private static void WriteBranch(Utf8JsonWriter json, string name, ImmutableArray<Operation> branch)
         {

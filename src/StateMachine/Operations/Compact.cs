@@ -36,9 +36,9 @@ public abstract partial record Operation
 
         internal static Compact Read(scoped ref SpanReader reader, bool raises)
         {
-            var kept = reader.I64("oldest revision");
-            reader.Require(kept >= 1, "oldest revision is below 1");
-            return new Compact(kept, raises);
+            var oldestRevision = reader.I64("oldest revision");
+            reader.Require(oldestRevision >= 1, "oldest revision is below 1");
+            return new Compact(oldestRevision, raises);
         }
 
         internal override void Write(ByteWriter writer)

@@ -22,13 +22,13 @@ public abstract partial record Operation
         public override TouchedKeys[] Touches() => [TouchedKeys.Rows(Table, new KeyRange(Start, End), writes: true)];
 
         internal static DeleteRange Read(scoped ref SpanReader reader) =>
-            new(reader.ReadTable(), reader.ReadKey(least: 0), reader.ReadKey(least: 0));
+            new(reader.ReadTable(), reader.ReadKey(minLength: 0), reader.ReadKey(minLength: 0));
 
         internal override void Write(ByteWriter writer)
         {
             writer.WriteTable(Table);
-            writer.WriteKey(Start.Span, least: 0);
-            writer.WriteKey(End.Span, least: 0);
+            writer.WriteKey(Start.Span, minLength: 0);
+            writer.WriteKey(End.Span, minLength: 0);
         }
 
         internal override OperationResult? Evaluate(in OperationContext context) => context.FailIfOverspent(
@@ -38,9 +38,9 @@ public abstract partial record Operation
         internal static int Remove(Overlay rows, string table, KeyRange range, ReadAllowance? allowance = null)
         {
             var keys = new List<ReadOnlyMemory<byte>>();
-            foreach (var row in rows.Walk(table, range, withValues: false))
+            foreach (var row in rows.Scan(table, range, withValues: false))
             {
-                if (allowance?.Walk(null) == false)
+                if (allowance?.TryScan(null) == false)
                 {
                     return 0;
                 }
@@ -56,7 +56,7 @@ public abstract partial record Operation
             return keys.Count;
         }
 
-        private protected override string Details() => ShowRange(Start, End);
+        private protected override string Details() => FormatRange(Start, End);
 
         private protected override void WriteDetails(Utf8JsonWriter json)
         {

@@ -8,37 +8,37 @@ namespace RaftCluster.StateMachine;
 /// <summary>A row of <see cref="SystemTables.Devices"/>: the outcome of a device's last upload.</summary>
 /// <param name="Number">The upload's number.</param>
 /// <param name="Hash">The hash of its bytes.</param>
-/// <param name="Refused">Its writes that were rejected.</param>
+/// <param name="Rejected">Its writes that were rejected.</param>
 /// <param name="Token">The token whose quota it counts against; null for none.</param>
 internal sealed record DeviceRecord(
-    long Number, Hash128 Hash, ImmutableArray<UploadRefusal> Refused, string? Token = null)
+    long Number, Hash128 Hash, ImmutableArray<UploadRefusal> Rejected, string? Token = null)
 {
     /// <summary>
     /// The maximum bytes of details and column names in one upload's rejections. A rejection that does not fit is
     /// stored without them.
     /// </summary>
-    private const int MostText = 128 << 10;
+    private const int MaxTextBytes = 128 << 10;
 
-    private const int MostColumns = 1000;
+    private const int MaxColumns = 1000;
 
     /// <summary>Represents a device that has uploaded nothing.</summary>
     public static DeviceRecord None { get; } = new(0, default, []);
 
     /// <summary>Sorts rejections by write, and trims them to a size that can be stored permanently.</summary>
-    public static ImmutableArray<UploadRefusal> Shortened(IEnumerable<UploadRefusal> refusals)
+    public static ImmutableArray<UploadRefusal> Trim(IEnumerable<UploadRefusal> rejections)
     {
-        var kept = ImmutableArray.CreateBuilder<UploadRefusal>();
-var room = MostText;
-        foreach (var refusal in refusals.OrderBy(static refusal => refusal.Write))
+        var trimmed = ImmutableArray.CreateBuilder<UploadRefusal>();
+var remainingBytes = MaxTextBytes;
+        foreach (var rejection in rejections.OrderBy(static rejection => rejection.Write))
         {
-            var length = Encoding.UTF8.GetByteCount(refusal.Detail)
-                + refusal.Columns.Sum(static column => Encoding.UTF8.GetByteCount(column) + 1L);
-            var fits = length <= room && refusal.Columns.Length <= MostColumns;
-            room -= fits ? (int)length : 0;
-            kept.Add(fits ? refusal : refusal with { Detail = "", Columns = [] });
+            var length = Encoding.UTF8.GetByteCount(rejection.Detail)
+                + rejection.Columns.Sum(static column => Encoding.UTF8.GetByteCount(column) + 1L);
+            var fits = length <= remainingBytes && rejection.Columns.Length <= MaxColumns;
+            remainingBytes -= fits ? (int)length : 0;
+            trimmed.Add(fits ? rejection : rejection with { Detail = "", Columns = [] });
         }
 
-        return kept.ToImmutable();
+        return trimmed.ToImmutable();
     }
 
     public static DeviceRecord Read(ReadOnlyMemory<byte> value)
@@ -51,7 +51,7 @@ var room = MostText;
             [.. json.GetProperty("refused").EnumerateArray().Select(static one => new UploadRefusal(
                 one.GetProperty("write").GetInt32(),
                 one.GetProperty("row").GetInt32(),
-                (RefusalKind)one.GetProperty("kind").GetByte(),
+                (RejectionKind)one.GetProperty("kind").GetByte(),
                 one.GetProperty("detail").GetString()!,
                 [.. one.GetProperty("columns").EnumerateArray().Select(static column => column.GetString()!)]))],
             json.TryGetProperty("token", out var token) ? token.GetString() : null);
@@ -71,15 +71,15 @@ var room = MostText;
             }
 
             json.WriteStartArray("refused");
-            foreach (var refusal in Refused)
+            foreach (var rejection in Rejected)
             {
                 json.WriteStartObject();
-                json.WriteNumber("write", refusal.Write);
-                json.WriteNumber("row", refusal.Row);
-                json.WriteNumber("kind", (int)refusal.Kind);
-                json.WriteString("detail", refusal.Detail);
+                json.WriteNumber("write", rejection.Write);
+                json.WriteNumber("row", rejection.Row);
+                json.WriteNumber("kind", (int)rejection.Kind);
+                json.WriteString("detail", rejection.Detail);
                 json.WriteStartArray("columns");
-                foreach (var column in refusal.Columns)
+                foreach (var column in rejection.Columns)
                 {
                     json.WriteStringValue(column);
                 }

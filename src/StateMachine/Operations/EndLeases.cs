@@ -35,14 +35,14 @@ public abstract partial record Operation
         /// <inheritdoc/>
         public override TouchedKeys[] Touches() => [];
 
-        internal static EndLeases Read(scoped ref SpanReader reader, bool isMade)
+        internal static EndLeases Read(scoped ref SpanReader reader, bool hasCreatedRevisions)
         {
             var term = reader.I64("term");
             reader.Require(term >= 0, "term is negative");
             var length = checked(8u * Math.Min(reader.U32("lease count"), int.MaxValue / 8));
             return new EndLeases(Numbers(reader.Slice(length, "lease ids")), term)
             {
-                Created = isMade ? Numbers(reader.Slice(length, "revisions")) : [],
+                Created = hasCreatedRevisions ? Numbers(reader.Slice(length, "revisions")) : [],
             };
         }
 
@@ -61,10 +61,10 @@ public abstract partial record Operation
         internal override OperationResult? Evaluate(in OperationContext context)
         {
             var rows = context.Rows;
-            var (leases, gone) = Term == 0 ? LeaseRules.End(rows, Ids.AsSpan())
+            var (leases, deletedRows) = Term == 0 ? LeaseRules.End(rows, Ids.AsSpan())
                 : Term == rows.Term ? LeaseRules.End(rows, [.. Ids.Where((id, at) => CreatedOf(rows, id) == (Created.IsEmpty ? id : Created[at]))])
                 : (0, 0);
-            return new OperationResult.LeasesEnded(leases, gone);
+            return new OperationResult.LeasesEnded(leases, deletedRows);
         }
 
         private protected override string Details() => string.Join(' ', Ids) + (Term > 0 ? $" in term {Term}" : "");

@@ -26,7 +26,7 @@ public abstract partial record Operation
         internal override OperationResult? Evaluate(in OperationContext context) =>
             new OperationResult.Deleted(DeviceRows.Forget(context.Rows, Key.Span));
 
-        private protected override string Details() => ShowRow(Key);
+        private protected override string Details() => FormatRow(Key);
 
         private protected override void WriteDetails(Utf8JsonWriter json) => WriteRow(json, Key);
     }

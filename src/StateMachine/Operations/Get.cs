@@ -35,7 +35,7 @@ public abstract partial record Operation
             return context.FailIfOverspent(new OperationResult.Got(row));
         }
 
-        private protected override string Details() => ShowRow(Key);
+        private protected override string Details() => FormatRow(Key);
 
         private protected override void WriteDetails(Utf8JsonWriter json) => WriteRow(json, Key);
     }

@@ -15,8 +15,8 @@ public abstract partial record Operation
     /// <param name="Owner">A label for people that names the requester.</param>
     public sealed record GrantLease(long TtlMs, string? Owner) : Operation(SystemTables.Leases)
     {
-        private const int MostScopes = byte.MaxValue;
-        private const int LongestScope = FieldLimits.MaximumTableLength + 1 + FieldLimits.MaximumKeyLength;
+        private const int MaxScopes = byte.MaxValue;
+        private const int MaxScopeLength = FieldLimits.MaximumTableLength + 1 + FieldLimits.MaximumKeyLength;
 
         /// <summary>
         /// The scopes that its creator's token is limited to; empty for no limit. Needs a later entry format.
@@ -32,41 +32,41 @@ public abstract partial record Operation
         public bool IsLarge { get; init; }
 
         /// <summary>Whether it uses a field that older nodes do not know.</summary>
-        private bool IsLater => On.Length > 0 || Id > 0 || IsLarge;
+        private bool IsExtended => On.Length > 0 || Id > 0 || IsLarge;
 
-        internal override OperationKind Kind => IsLater ? OperationKind.GrantLaterLease : OperationKind.GrantLease;
+        internal override OperationKind Kind => IsExtended ? OperationKind.GrantLaterLease : OperationKind.GrantLease;
 
         internal override string Label => "grant-lease";
 
-        internal override byte Format => IsLater ? EntryFormats.OfChoices : EntryFormats.OfTransactions;
+        internal override byte Format => IsExtended ? EntryFormats.OfChoices : EntryFormats.OfTransactions;
 
         internal override bool Grows => true;
 
         /// <inheritdoc/>
         public override TouchedKeys[] Touches() => [];
 
-        internal static GrantLease Read(scoped ref SpanReader reader, bool isLater)
+        internal static GrantLease Read(scoped ref SpanReader reader, bool isExtended)
         {
             var ttl = reader.ReadTtl();
             var grantedTo = reader.ReadOwner();
             var grant = new GrantLease(ttl, grantedTo.Length == 0 ? null : grantedTo);
-            return isLater ? ReadLater(ref reader, grant) : grant;
+            return isExtended ? ReadExtension(ref reader, grant) : grant;
         }
 
         internal override void Write(ByteWriter writer)
         {
             writer.WriteTtl(TtlMs);
             writer.WriteOwner(Owner ?? "");
-            if (IsLater)
+            if (IsExtended)
             {
                 writer.Flag(IsLarge);
                 Invariant.Holds(Id >= 0, "a lease's id is chosen or not");
                 writer.I64(Id);
-                Invariant.Holds(On.Length <= MostScopes, "a lease's scopes are within their limit");
+                Invariant.Holds(On.Length <= MaxScopes, "a lease's scopes are within their limit");
                 writer.U8((byte)On.Length);
                 foreach (var scope in On)
                 {
-                    writer.Text(scope, LongestScope, "a scope is within its limit");
+                    writer.Text(scope, MaxScopeLength, "a scope is within its limit");
                 }
             }
         }
@@ -79,14 +79,14 @@ public abstract partial record Operation
                 return context.Fail(FailureKind.LeaseExists, string.Create(NumberFormatInfo.InvariantInfo, $"there is a lease {Id} already"));
             }
 
-            var id = Id > 0 ? Id : LeaseRules.FreeId(rows);
-            LeaseRules.Make(rows, id, new LeaseRecord(TtlMs, Implicit: false, rows.Time, Owner) { On = On, IsLarge = IsLarge });
+            var id = Id > 0 ? Id : LeaseRules.FindUnusedId(rows);
+            LeaseRules.Create(rows, id, new LeaseRecord(TtlMs, Implicit: false, rows.Time, Owner) { On = On, IsLarge = IsLarge });
             return new OperationResult.LeaseGranted(id, TtlMs);
         }
 
         private protected override string Details() => (Id > 0 ? $"{Id} for {TtlMs} ms" : $"for {TtlMs} ms")
-            + (Owner is null ? "" : " to " + BytesText.Show(Owner))
-            + (On.IsEmpty ? "" : " on " + string.Join(' ', On.Select(BytesText.Show)));
+            + (Owner is null ? "" : " to " + BytesText.Format(Owner))
+            + (On.IsEmpty ? "" : " on " + string.Join(' ', On.Select(BytesText.Format)));
 
         private protected override void WriteDetails(Utf8JsonWriter json)
         {
@@ -102,7 +102,7 @@ public abstract partial record Operation
             }
         }
 
-        private static GrantLease ReadLater(scoped ref SpanReader reader, GrantLease grant)
+        private static GrantLease ReadExtension(scoped ref SpanReader reader, GrantLease grant)
         {
             var isLarge = reader.Flag("flags");
             var id = reader.I64("lease id");
@@ -116,7 +116,7 @@ public abstract partial record Operation
             var scopes = ImmutableArray.CreateBuilder<string>(count);
             for (var i = 0; i < count; i++)
             {
-                scopes.Add(reader.Text(LongestScope, "scope"));
+                scopes.Add(reader.Text(MaxScopeLength, "scope"));
             }
 
             return scopes.MoveToImmutable();

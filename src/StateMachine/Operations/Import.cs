@@ -74,7 +74,7 @@ var version = reader.I64("version");
         }
 
         private protected override string Details() =>
-            Version == 0 ? $"{ShowRow(Key)} as deleted" : $"{ShowRow(Key)} ({Value.Length} bytes) as version {Version}";
+            Version == 0 ? $"{FormatRow(Key)} as deleted" : $"{FormatRow(Key)} ({Value.Length} bytes) as version {Version}";
 
         private protected override void WriteDetails(Utf8JsonWriter json)
         {

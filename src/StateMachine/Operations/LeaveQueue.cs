@@ -39,16 +39,16 @@ public abstract partial record Operation
                 return new OperationResult.LockHeld(row.Fence, holder.Lease, holder.Since);
             }
 
-            if (LockRules.PlaceOf(row, Owner) is not { } place)
+            if (LockRules.QueuePositionOf(row, Owner) is not { } position)
             {
                 return new OperationResult.LockReleased(false);
             }
 
-            LeaseRules.End(rows, [row.Waiters[place].Lease]);
+            LeaseRules.End(rows, [row.Waiters[position].Lease]);
             return new OperationResult.LockReleased(true);
         }
 
-        private protected override string Details() => $"{BytesText.Show(Name)} by {BytesText.Show(Owner)}";
+        private protected override string Details() => $"{BytesText.Format(Name)} by {BytesText.Format(Owner)}";
 
         private protected override void WriteDetails(Utf8JsonWriter json)
         {

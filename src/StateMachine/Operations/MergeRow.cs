@@ -36,9 +36,9 @@ public abstract partial record Operation
 
         // A guard can't reject what another site has written already.
         internal override string? FindGuard(in OperationContext context) =>
-            SharedRecord.Read(Record) is { IsWrite: true } write ? context.FindGuard(Table, write.Key.Span) : null;
+            SharedRecord.Read(Record) is { IsResolution: true } write ? context.FindGuard(Table, write.Key.Span) : null;
 
-        private protected override string Details() => ShowRow(default);
+        private protected override string Details() => FormatRow(default);
 
         private protected override void WriteDetails(Utf8JsonWriter json) => WriteRow(json, default);
     }

@@ -58,10 +58,10 @@ public abstract partial record Operation(string Table)
     private static byte FormatOf(ReadOnlyMemory<byte> key) =>
         key.Length > FieldLimits.MaximumKeyLength ? EntryFormats.OfLongKeys : EntryFormats.OfTransactions;
 
-    private string ShowRow(ReadOnlyMemory<byte> key) => $"{BytesText.Show(Table)} {BytesText.Show(key.Span)}";
+    private string FormatRow(ReadOnlyMemory<byte> key) => $"{BytesText.Format(Table)} {BytesText.Format(key.Span)}";
 
-    private string ShowRange(ReadOnlyMemory<byte> start, ReadOnlyMemory<byte> end) =>
-        $"{BytesText.Show(Table)} [{BytesText.Show(start.Span)}, {BytesText.Show(end.Span)})";
+    private string FormatRange(ReadOnlyMemory<byte> start, ReadOnlyMemory<byte> end) =>
+        $"{BytesText.Format(Table)} [{BytesText.Format(start.Span)}, {BytesText.Format(end.Span)})";
 
     private void WriteRow(Utf8JsonWriter json, ReadOnlyMemory<byte> key)
     {

@@ -27,7 +27,7 @@ internal readonly ref struct OperationContext(Overlay rows, Guards guards, ReadO
 
     /// <summary>Checks an operation's guards, and runs it.</summary>
     /// <returns>Its result; null when it failed, and <see cref="Overlay.Failure"/> says why.</returns>
-    public OperationResult? TryDo(Operation operation)
+    public OperationResult? TryRun(Operation operation)
     {
         if (guards.Any && operation.FindGuard(this) is { } missing)
         {
@@ -55,7 +55,7 @@ internal readonly ref struct OperationContext(Overlay rows, Guards guards, ReadO
     public bool NextDecision() => decisions!.Dequeue();
 
     /// <summary>Finds a lock that guards a row and whose fence the writer lacks.</summary>
-    public string? FindGuard(string table, ReadOnlySpan<byte> key) => guards.Missing(Encoding.UTF8.GetBytes(table), key, _fences);
+    public string? FindGuard(string table, ReadOnlySpan<byte> key) => guards.FindMissingFence(Encoding.UTF8.GetBytes(table), key, _fences);
 
     /// <summary>Finds a lock that guards one of the written rows and whose fence the writer lacks.</summary>
     public string? FindGuard(TouchedKeys[] touched)
@@ -68,7 +68,7 @@ internal readonly ref struct OperationContext(Overlay rows, Guards guards, ReadO
             }
 
             var missing = keys.End is { } end
-                ? guards.Missing(Encoding.UTF8.GetBytes(keys.Table), keys.Start.Span, end.Span, _fences)
+                ? guards.FindMissingFence(Encoding.UTF8.GetBytes(keys.Table), keys.Start.Span, end.Span, _fences)
                 : FindGuard(keys.Table, keys.Start.Span);
             if (missing is not null)
             {

@@ -105,11 +105,11 @@ public abstract partial record Operation
         /// <summary>Writes a row with a patch merged in.</summary>
         /// <returns>The row's version; null when the transaction fails.</returns>
         internal static long? Merge(
-            Overlay rows, string table, Row row, ReadOnlyMemory<byte> with, bool keepNulls,
+            Overlay rows, string table, Row row, ReadOnlyMemory<byte> patchJson, bool keepNulls,
             ReadOnlyMemory<byte> missing = default)
         {
             using var target = UserJson.TryParse(row.Value);
-            using var patch = UserJson.TryParse(with);
+            using var patch = UserJson.TryParse(patchJson);
             if (target?.RootElement.ValueKind != JsonValueKind.Object || patch?.RootElement.ValueKind != JsonValueKind.Object)
             {
                 rows.Fail(
@@ -119,7 +119,7 @@ public abstract partial record Operation
             }
 
             var merged = MergePatch.Apply(target.RootElement, patch.RootElement, keepNulls, missing);
-            if (merged.Length > Transaction.MaximumMadeValueLength)
+            if (merged.Length > Transaction.MaximumComputedValueLength)
             {
                 rows.Fail(FailureKind.OutOfRange, "the row's value would be longer than 4 MiB");
                 return null;
@@ -128,7 +128,7 @@ public abstract partial record Operation
             return rows.Put(table, row.Key.Span, row.ContentType, merged, row.Lease);
         }
 
-        private protected override string Details() => ShowRow(Key);
+        private protected override string Details() => FormatRow(Key);
 
         private protected override void WriteDetails(Utf8JsonWriter json)
         {

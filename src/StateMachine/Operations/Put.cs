@@ -41,7 +41,7 @@ public abstract partial record Operation
         {
             var keyIsRevision = reader.Flag("flags");
             var table = reader.ReadTable();
-            var key = reader.ReadKey(least: 0);
+            var key = reader.ReadKey(minLength: 0);
             reader.Require(key.Length == 0 == keyIsRevision, "a key is given or the revision");
             var contentType = reader.Utf8Slice(reader.U8("content type length"), "content type");
             var lease = new LeaseChoice(reader.I64("lease id"), reader.I64("lease time"));
@@ -61,7 +61,7 @@ public abstract partial record Operation
             Invariant.Holds(!KeyIsRevision || Key.IsEmpty, "a key that is the revision is not given");
             writer.Flag(KeyIsRevision);
             writer.WriteTable(Table);
-            writer.WriteKey(Key.Span, least: KeyIsRevision ? 0 : 1);
+            writer.WriteKey(Key.Span, minLength: KeyIsRevision ? 0 : 1);
             writer.TinyText(ContentType, FieldLimits.MaximumContentTypeLength, "a content type is within its limit");
             writer.I64(Lease.Id);
             writer.I64(Lease.TtlMs);
@@ -72,26 +72,26 @@ public abstract partial record Operation
         {
             var rows = context.Rows;
             var lease = Lease.Id;
-            var key = KeyIn(rows);
-            if (lease > 0 && !rows.Look(SystemTables.Leases, LeaseRecord.KeyOf(lease)).Exists)
+            var key = ResolveKey(rows);
+            if (lease > 0 && !rows.GetMetadata(SystemTables.Leases, LeaseRecord.KeyOf(lease)).Exists)
             {
                 return context.Fail(
                     FailureKind.LeaseAbsent, $"there is no lease {lease.ToString(NumberFormatInfo.InvariantInfo)}");
             }
 
-            if (lease > 0 && IsFull(rows, lease, out var most) && rows.Look(Table, key).Lease != lease)
+            if (lease > 0 && IsFull(rows, lease, out var maxRows) && rows.GetMetadata(Table, key).Lease != lease)
             {
                 return context.Fail(
                     FailureKind.LeaseFull,
-                    string.Create(NumberFormatInfo.InvariantInfo, $"the lease {lease} has {most} rows, as many as may go at once: put further rows on another"));
+                    string.Create(NumberFormatInfo.InvariantInfo, $"the lease {lease} has {maxRows} rows, as many as may go at once: put further rows on another"));
             }
 
             if (Lease.TtlMs > 0)
             {
                 // All puts of this transaction that request a new lease share one.
-                if (!rows.Look(SystemTables.Leases, LeaseRecord.KeyOf(rows.ImplicitLease)).Exists)
+                if (!rows.GetMetadata(SystemTables.Leases, LeaseRecord.KeyOf(rows.ImplicitLease)).Exists)
                 {
-                    rows.ImplicitLease = LeaseRules.Make(rows, Lease.TtlMs, owner: null, isImplicit: true);
+                    rows.ImplicitLease = LeaseRules.Create(rows, Lease.TtlMs, owner: null, isImplicit: true);
                 }
 
                 lease = rows.ImplicitLease;
@@ -102,10 +102,10 @@ public abstract partial record Operation
         }
 
         // A generated key is known only when the operation runs.
-        internal override string? FindGuard(in OperationContext context) => context.FindGuard(Table, KeyIn(context.Rows));
+        internal override string? FindGuard(in OperationContext context) => context.FindGuard(Table, ResolveKey(context.Rows));
 
         private protected override string Details() =>
-            (KeyIsRevision ? $"{BytesText.Show(Table)} (its revision)" : ShowRow(Key))
+            (KeyIsRevision ? $"{BytesText.Format(Table)} (its revision)" : FormatRow(Key))
             + $" ({Value.Length} bytes)"
             + (Lease.Id > 0 ? $" on lease {Lease.Id}" : "")
             + (Lease.TtlMs > 0 ? $" for {Lease.TtlMs} ms" : "");
@@ -139,19 +139,19 @@ public abstract partial record Operation
             }
         }
 
-        private static bool IsFull(Overlay rows, long lease, out int most)
+        private static bool IsFull(Overlay rows, long lease, out int maxRows)
         {
-            most = LeaseRecord.MaximumRows;
-            if (rows.Lists.CountOf(lease) is var count && count < most)
+            maxRows = LeaseRecord.MaximumRows;
+            if (rows.Lists.CountOf(lease) is var count && count < maxRows)
             {
                 return false;
             }
 
-            most = LeaseRecord.Read(rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(lease))!.Value.Span).MostRows;
-            return count >= most;
+            maxRows = LeaseRecord.Read(rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(lease))!.Value.Span).MaxRows;
+            return count >= maxRows;
         }
 
-        private ReadOnlySpan<byte> KeyIn(Overlay rows) => KeyIsRevision
+        private ReadOnlySpan<byte> ResolveKey(Overlay rows) => KeyIsRevision
             ? Encoding.ASCII.GetBytes(rows.Revision.ToString("d19", NumberFormatInfo.InvariantInfo))
             : Key.Span;
     }

@@ -48,8 +48,8 @@ public abstract partial record Operation
         {
             var flags = reader.ReadFlags(3);
             var table = reader.ReadTable();
-            var start = reader.ReadKey(least: 0);
-var end = reader.ReadKey(least: 0);
+            var start = reader.ReadKey(minLength: 0);
+var end = reader.ReadKey(minLength: 0);
             var limit = isLong ? reader.U32("limit") : reader.U16("limit");
             reader.Require(
                 isLong ? limit is > MaximumLimit and <= int.MaxValue : limit is >= 1 and <= MaximumLimit,
@@ -62,8 +62,8 @@ var end = reader.ReadKey(least: 0);
             Invariant.Holds(Limit >= 1, "a range's limit is within its limits");
             writer.WriteFlags(KeysOnly, CountOnly, Descending);
             writer.WriteTable(Table);
-            writer.WriteKey(Start.Span, least: 0);
-            writer.WriteKey(End.Span, least: 0);
+            writer.WriteKey(Start.Span, minLength: 0);
+            writer.WriteKey(End.Span, minLength: 0);
             if (Kind == OperationKind.LongRange)
             {
                 writer.U32((uint)Limit);
@@ -81,17 +81,17 @@ var end = reader.ReadKey(least: 0);
             var count = 0L;
 var more = false;
             var keys = new KeyRange(Start, End);
-            if (CountOnly && rows.CountAtOnce(Table, keys) is { } all)
+            if (CountOnly && rows.CountFromIndex(Table, keys) is { } all)
             {
                 // Charge it like a scan, so that the outcome is the same on replicas with and without the index.
-                _ = context.Allowance.Walk(all);
+                _ = context.Allowance.TryScan(all);
                 return context.FailIfOverspent(new OperationResult.Ranged([], all, More: false));
             }
 
-            foreach (var row in rows.Walk(Table, keys, Descending, withValues: !KeysOnly && !CountOnly))
+            foreach (var row in rows.Scan(Table, keys, Descending, withValues: !KeysOnly && !CountOnly))
             {
                 more = !CountOnly && count == Limit;
-                if (more || !context.Allowance.Walk(CountOnly ? null : row))
+                if (more || !context.Allowance.TryScan(CountOnly ? null : row))
                 {
                     break;
                 }
@@ -106,7 +106,7 @@ var more = false;
             return context.FailIfOverspent(new OperationResult.Ranged(found.ToImmutable(), count, more));
         }
 
-        private protected override string Details() => ShowRange(Start, End);
+        private protected override string Details() => FormatRange(Start, End);
 
         private protected override void WriteDetails(Utf8JsonWriter json)
         {

@@ -10,10 +10,10 @@ internal sealed class ReadAllowance
     private const int RowBytes = 64;
 
     private long _bytesLeft = Transaction.MaximumResultBytes;
-    private long _rowsLeft = Transaction.MaximumRowsWalked;
+    private long _rowsLeft = Transaction.MaximumRowsScanned;
 
     /// <summary>The number of rows scanned so far.</summary>
-    public long Walked => Transaction.MaximumRowsWalked - _rowsLeft;
+    public long RowsScanned => Transaction.MaximumRowsScanned - _rowsLeft;
 
     /// <summary>About how many bytes the response has.</summary>
     public long Bytes => Transaction.MaximumResultBytes - _bytesLeft;
@@ -22,17 +22,17 @@ internal sealed class ReadAllowance
     public static ReadAllowance Unlimited() => new() { _rowsLeft = long.MaxValue };
 
     /// <summary>Counts one scanned row.</summary>
-    /// <param name="answered">The row, when it is part of the response.</param>
+    /// <param name="returned">The row, when it is part of the response.</param>
     /// <returns>Whether the transaction is still within its budget.</returns>
-    public bool Walk(Row? answered)
+    public bool TryScan(Row? returned)
     {
-        Spend(answered);
-        return Walk(1);
+        Spend(returned);
+        return TryScan(1);
     }
 
     /// <summary>Counts scanned rows.</summary>
     /// <returns>Whether the transaction is still within its budget.</returns>
-    public bool Walk(long rows)
+    public bool TryScan(long rows)
     {
         _rowsLeft -= rows;
         return _rowsLeft >= 0 && _bytesLeft >= 0;

@@ -75,8 +75,8 @@ var row = LockRules.Read(rows, Name);
             return new OperationResult.LockReleased(drops || row.Holder is not null);
         }
 
-        private protected override string Details() => BytesText.Show(Name)
-            + (Owner is null ? "" : " of " + BytesText.Show(Owner))
+        private protected override string Details() => BytesText.Format(Name)
+            + (Owner is null ? "" : " of " + BytesText.Format(Owner))
             + (Fence > 0 ? $" with fence {Fence}" : "")
             + (Force ? " by force" : "");
 

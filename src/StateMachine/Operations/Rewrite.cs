@@ -55,7 +55,7 @@ public abstract partial record Operation
                     .Evaluate(context)
                 : context.Fail(FailureKind.RowAbsent, "there is no row of which a part could be kept");
 
-        private protected override string Details() => ShowRow(Key);
+        private protected override string Details() => FormatRow(Key);
 
         private protected override void WriteDetails(Utf8JsonWriter json)
         {

@@ -52,7 +52,7 @@ var definition = reader.I64("definition");
 
         internal override OperationResult? Evaluate(in OperationContext context)
         {
-            var row = context.Rows.Look(Table, Encoding.UTF8.GetBytes(Name));
+            var row = context.Rows.GetMetadata(Table, Encoding.UTF8.GetBytes(Name));
             if ((Term != 0 && Term != context.Rows.Term) || (Definition != AnyDefinition && Definition != row.Revision))
             {
                 return context.Fail(FailureKind.TableChanged, Table);
@@ -68,7 +68,7 @@ var definition = reader.I64("definition");
         }
 
         private protected override string Details() =>
-            $"{BytesText.Show(Name)} {PartName}, {Content.Length} bytes{(Term > 0 ? $" in term {Term}" : "")}";
+            $"{BytesText.Format(Name)} {PartName}, {Content.Length} bytes{(Term > 0 ? $" in term {Term}" : "")}";
 
         private protected override void WriteDetails(Utf8JsonWriter json)
         {

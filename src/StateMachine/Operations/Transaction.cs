@@ -28,10 +28,10 @@ public sealed record Transaction(
     public const int MaximumResultBytes = 4 << 20;
 
     /// <summary>The maximum total rows that the ranges of one transaction may scan.</summary>
-    public const int MaximumRowsWalked = 1_000_000;
+    public const int MaximumRowsScanned = 1_000_000;
 
     /// <summary>The maximum length of a value that a patch or an addition produces.</summary>
-    public const int MaximumMadeValueLength = 4 << 20;
+    public const int MaximumComputedValueLength = 4 << 20;
 
     /// <summary>A transaction without conditions.</summary>
     /// <param name="operations">The operations to run.</param>

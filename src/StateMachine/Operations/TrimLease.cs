@@ -59,7 +59,7 @@ var term = reader.I64("term");
         internal override OperationResult? Evaluate(in OperationContext context)
         {
             var rows = context.Rows;
-var gone = 0L;
+var deletedRows = 0L;
             if ((Term != 0 && Term != rows.Term)
                 || rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(Lease))?.Created != Created)
             {
@@ -69,13 +69,13 @@ var gone = 0L;
             rows.TrimmedLease = Lease;
             foreach (var (table, key) in Rows)
             {
-                if (rows.Look(table, key.Span).Lease == Lease && rows.Delete(table, key.Span))
+                if (rows.GetMetadata(table, key.Span).Lease == Lease && rows.Delete(table, key.Span))
                 {
-                    gone++;
+                    deletedRows++;
                 }
             }
 
-            return new OperationResult.LeasesEnded(0, gone);
+            return new OperationResult.LeasesEnded(0, deletedRows);
         }
 
         private protected override string Details() =>

@@ -12,23 +12,23 @@ public abstract partial record Operation
     /// device is forgotten, so an upload is applied only once, however late it is retried.
     /// </summary>
     /// <param name="Sender">The device; null if no outcome is to be stored.</param>
-    /// <param name="LongestRow">The maximum length of a merged row, in bytes.</param>
+    /// <param name="MaxRowLength">The maximum length of a merged row, in bytes.</param>
     /// <param name="Tables">The tables of its rows.</param>
     /// <param name="Writes">The writes, in order. Each sees what those before it did.</param>
-    /// <param name="Refused">
+    /// <param name="Rejected">
     /// The writes that the leader has already rejected. They are stored with the rejections found here.
     /// </param>
     public sealed record Upload(
         UploadSender? Sender,
-        int LongestRow,
+        int MaxRowLength,
         ImmutableArray<UploadTable> Tables,
         ImmutableArray<UploadedWrite> Writes,
-        ImmutableArray<UploadRefusal> Refused) : Operation(SystemTables.Devices)
+        ImmutableArray<UploadRefusal> Rejected) : Operation(SystemTables.Devices)
     {
         /// <summary>
         /// The maximum total bytes of the rows that one write produces. They stay in memory until all are merged.
         /// </summary>
-        public const int MostBytesOfWrite = 16 << 20;
+        public const int MaxBytesPerWrite = 16 << 20;
 
         internal override OperationKind Kind =>
             Sender?.Limit is null ? OperationKind.Upload : OperationKind.UploadWithQuota;
@@ -51,32 +51,32 @@ public abstract partial record Operation
 
         internal override OperationResult? Evaluate(in OperationContext context)
         {
-            if (Sender is not null && AnswerUnlessNext(context.Rows, Sender) is { } answer)
+            if (Sender is not null && ResultIfNotNext(context.Rows, Sender) is { } response)
             {
-                return answer;
+                return response;
             }
 
-            var refusals = Refused.ToList();
+            var rejections = Rejected.ToList();
             for (var at = 0; at < Writes.Length; at++)
             {
-                if (Apply(context, at) is { } refusal)
+                if (Apply(context, at) is { } rejection)
                 {
-                    refusals.Add(refusal);
+                    rejections.Add(rejection);
                 }
             }
 
             var record = new DeviceRecord(
-                Sender?.Number ?? 0, Sender?.Hash ?? default, DeviceRecord.Shortened(refusals), Sender?.Limit?.Token);
-            if (Sender is not null && DeviceRows.Store(context.Rows, Sender, record) is { } tooMuch)
+                Sender?.Number ?? 0, Sender?.Hash ?? default, DeviceRecord.Trim(rejections), Sender?.Limit?.Token);
+            if (Sender is not null && DeviceRows.Store(context.Rows, Sender, record) is { } quotaError)
             {
-                return context.Fail(FailureKind.QuotaExceeded, tooMuch);
+                return context.Fail(FailureKind.QuotaExceeded, quotaError);
             }
 
-            return new OperationResult.Uploaded(UploadState.Applied, record.Number, record.Hash, 0, record.Refused);
+            return new OperationResult.Uploaded(UploadState.Applied, record.Number, record.Hash, 0, record.Rejected);
         }
 
         private protected override string Details() =>
-            $"{Writes.Length} writes" + (Sender is null ? "" : $", number {Sender.Number} of {ShowRow(Sender.Key)}");
+            $"{Writes.Length} writes" + (Sender is null ? "" : $", number {Sender.Number} of {FormatRow(Sender.Key)}");
 
         private protected override void WriteDetails(Utf8JsonWriter json)
         {
@@ -89,55 +89,55 @@ public abstract partial record Operation
             json.WriteNumber("writes", Writes.Length);
         }
 
-        private static OperationResult.Uploaded? AnswerUnlessNext(Overlay rows, UploadSender sender)
+        private static OperationResult.Uploaded? ResultIfNotNext(Overlay rows, UploadSender sender)
         {
             var row = rows.Find(SystemTables.Devices, sender.Key.Span);
             var last = row is null ? DeviceRecord.None : DeviceRecord.Read(row.Value);
             var isNext = sender.Number == last.Number + 1;
-            var isRepeat = row is not null && sender.Number == last.Number && sender.Hash == last.Hash;
+            var isRetry = row is not null && sender.Number == last.Number && sender.Hash == last.Hash;
 #if CHAOS
-            isNext |= Mutant.Is(UploadMutants.IgnoreNumber) && isRepeat;
+            isNext |= Mutant.Is(UploadMutants.IgnoreNumber) && isRetry;
             isNext |= Mutant.Is(UploadMutants.AllowGaps) && sender.Number > last.Number;
-            isRepeat |= Mutant.Is(UploadMutants.IgnoreHash) && row is not null && sender.Number == last.Number;
-            last = Mutant.Is(UploadMutants.ReplayWithoutRefusals) ? last with { Refused = [] } : last;
+            isRetry |= Mutant.Is(UploadMutants.IgnoreHash) && row is not null && sender.Number == last.Number;
+            last = Mutant.Is(UploadMutants.ReplayWithoutRejections) ? last with { Rejected = [] } : last;
 #endif
             if (isNext)
             {
                 return null;
             }
 
-            return isRepeat
-                ? new(UploadState.Replayed, last.Number, last.Hash, row!.Revision, last.Refused)
+            return isRetry
+                ? new(UploadState.Replayed, last.Number, last.Hash, row!.Revision, last.Rejected)
                 : new(UploadState.OutOfStep, last.Number, last.Hash, 0, []);
         }
 
-        private static (RefusalKind Kind, string Detail)? RefuseKey(
+        private static (RejectionKind Kind, string Detail)? FindKeyRejection(
             in OperationContext context, string table, ReadOnlySpan<byte> key)
         {
             if (context.FindGuard(table, key) is { } guard)
             {
-                return (RefusalKind.Fenced, $"the lock '{guard}' guards the row");
+                return (RejectionKind.Fenced, $"the lock '{guard}' guards the row");
             }
 
             return context.Shared.Find(table) is { } shared
-                && LocalWrites.Refuse(context.Rows, context.Shared, shared, key) is var (kind, why)
-                ? (kind == FailureKind.NotHome ? RefusalKind.NotHome : RefusalKind.ConflictOpen, why)
+                && LocalWrites.Reject(context.Rows, context.Shared, shared, key) is var (kind, reason)
+                ? (kind == FailureKind.NotHome ? RejectionKind.NotHome : RejectionKind.ConflictOpen, reason)
                 : null;
         }
 
         /// <summary>Applies one write atomically. Returns its rejection, or null if it was applied.</summary>
-        private UploadRefusal? Apply(in OperationContext context, int place)
+        private UploadRefusal? Apply(in OperationContext context, int writeIndex)
         {
-            var write = Writes[place];
-var room = MostBytesOfWrite;
+            var write = Writes[writeIndex];
+var remainingBytes = MaxBytesPerWrite;
             var changes = new List<(UploadRow Row, ReadOnlyMemory<byte> Value, long Lease)>(write.Rows.Length);
             for (var at = 0; at < write.Rows.Length; at++)
             {
                 var row = write.Rows[at];
 var table = Tables[write.Rows[at].Table];
-                if (RefuseKey(context, table.Name, row.Key.Span) is var (kind, why))
+                if (FindKeyRejection(context, table.Name, row.Key.Span) is var (kind, reason))
                 {
-                    return new UploadRefusal(place, at, kind, why, []);
+                    return new UploadRefusal(writeIndex, at, kind, reason, []);
                 }
 
                 var stored = context.Rows.Find(table.Name, row.Key.Span);
@@ -148,19 +148,19 @@ var table = Tables[write.Rows[at].Table];
 #if CHAOS
                         Store(context.Rows, Mutant.Is(UploadMutants.HalfWrite) ? changes : []);
 #endif
-                        return new UploadRefusal(place, at, RefusalKind.Conflict, "", conflict.Columns);
+                        return new UploadRefusal(writeIndex, at, RejectionKind.Conflict, "", conflict.Columns);
                     case MergeResult.Unfit unfit:
-                        return new UploadRefusal(place, at, RefusalKind.Malformed, unfit.Detail, []);
+                        return new UploadRefusal(writeIndex, at, RejectionKind.Malformed, unfit.Detail, []);
                     case MergeResult.Changed when stored is null && table.MakesKeys:
-                        return new UploadRefusal(place, at, RefusalKind.Malformed, "the table makes its keys", []);
-                    case MergeResult.Changed { Value.Length: var length } when length > LongestRow:
+                        return new UploadRefusal(writeIndex, at, RejectionKind.Malformed, "the table makes its keys", []);
+                    case MergeResult.Changed { Value.Length: var length } when length > MaxRowLength:
                         return new UploadRefusal(
-                            place, at, RefusalKind.TooLarge, "the merged row is longer than --max-value", []);
-                    case MergeResult.Changed { Value.Length: var length } when length > room:
+                            writeIndex, at, RejectionKind.TooLarge, "the merged row is longer than --max-value", []);
+                    case MergeResult.Changed { Value.Length: var length } when length > remainingBytes:
                         return new UploadRefusal(
-                            place, at, RefusalKind.TooLarge, "the write's rows have more than 16 MiB", []);
+                            writeIndex, at, RejectionKind.TooLarge, "the write's rows have more than 16 MiB", []);
                     case MergeResult.Changed changed:
-                        room -= changed.Value.Length;
+                        remainingBytes -= changed.Value.Length;
                         changes.Add((row, changed.Value, stored?.Lease ?? 0));
                         break;
                 }
@@ -207,9 +207,9 @@ public abstract partial record OperationResult
     /// <param name="Number">The number of the device's last accepted upload; 0 for none.</param>
     /// <param name="Hash">The hash of that upload.</param>
     /// <param name="FirstRevision">For a replay, the revision that the upload created; otherwise 0.</param>
-    /// <param name="Refused">The writes that were rejected, in order.</param>
+    /// <param name="Rejected">The writes that were rejected, in order.</param>
     public sealed record Uploaded(
-        UploadState State, long Number, Hash128 Hash, long FirstRevision, ImmutableArray<UploadRefusal> Refused)
+        UploadState State, long Number, Hash128 Hash, long FirstRevision, ImmutableArray<UploadRefusal> Rejected)
         : OperationResult
     {
         internal static Uploaded Read(scoped ref SpanReader reader) => new(
@@ -217,7 +217,7 @@ public abstract partial record OperationResult
             reader.I64("number"),
             reader.Hash("hash"),
             reader.I64("revision"),
-            UploadCodec.ReadRefusals(ref reader));
+            UploadCodec.ReadRejections(ref reader));
 
         internal override void Write(ByteWriter writer)
         {
@@ -226,7 +226,7 @@ public abstract partial record OperationResult
             writer.I64(Number);
             writer.Hash(Hash);
             writer.I64(FirstRevision);
-            UploadCodec.WriteRefusals(writer, Refused);
+            UploadCodec.WriteRejections(writer, Rejected);
         }
     }
 }

@@ -28,14 +28,14 @@ internal static class UploadCodec
             writer.WriteNumbers(quota.Devices, quota.Bytes);
         }
 
-        writer.U32((uint)upload.LongestRow);
+        writer.U32((uint)upload.MaxRowLength);
         WriteList(writer, upload.Tables, WriteTable);
         WriteList(writer, upload.Writes, static (writer, write) =>
         {
             writer.Flag(write.Wins);
             WriteList(writer, write.Rows, WriteRow);
         });
-        WriteRefusals(writer, upload.Refused);
+        WriteRejections(writer, upload.Rejected);
     }
 
     public static Operation.Upload Read(scoped ref SpanReader reader, bool hasQuota)
@@ -55,27 +55,27 @@ internal static class UploadCodec
         var writes = ReadList(ref reader, ReadWrite);
         reader.Require(
             writes.All(write => write.Rows.All(row => row.Table < tables.Length)), "a row's table is not listed");
-        return new Operation.Upload(sender, longest, tables, writes, ReadRefusals(ref reader));
+        return new Operation.Upload(sender, longest, tables, writes, ReadRejections(ref reader));
     }
 
-    public static void WriteRefusals(ByteWriter writer, ImmutableArray<UploadRefusal> refusals) =>
-        WriteList(writer, refusals, static (writer, refusal) =>
+    public static void WriteRejections(ByteWriter writer, ImmutableArray<UploadRefusal> rejections) =>
+        WriteList(writer, rejections, static (writer, rejection) =>
         {
-            writer.U16(refusal.Write, "a write's place is within its limit");
-            writer.U16(refusal.Row, "a row's place is within its limit");
-            writer.U8((byte)refusal.Kind);
-            WriteText(writer, refusal.Detail);
-            WriteList(writer, refusal.Columns, WriteText);
+            writer.U16(rejection.Write, "a write's place is within its limit");
+            writer.U16(rejection.Row, "a row's place is within its limit");
+            writer.U8((byte)rejection.Kind);
+            WriteText(writer, rejection.Detail);
+            WriteList(writer, rejection.Columns, WriteText);
         });
 
-    public static ImmutableArray<UploadRefusal> ReadRefusals(scoped ref SpanReader reader) =>
-        ReadList(ref reader, ReadRefusal);
+    public static ImmutableArray<UploadRefusal> ReadRejections(scoped ref SpanReader reader) =>
+        ReadList(ref reader, ReadRejection);
 
-    private static UploadRefusal ReadRefusal(scoped ref SpanReader reader)
+    private static UploadRefusal ReadRejection(scoped ref SpanReader reader)
     {
         var write = reader.U16("write");
 var row = reader.U16("row");
-var kind = (RefusalKind)reader.U8("refusal");
+var kind = (RejectionKind)reader.U8("refusal");
         reader.Require(Enum.IsDefined(kind), "refusal is unknown");
         return new UploadRefusal(write, row, kind, ReadText(ref reader), ReadList(ref reader, ReadText));
     }

@@ -4,7 +4,7 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.StateMachine;
 
 /// <summary>Why a write of an upload is rejected. The numbers are in entries and in rows, and never change.</summary>
-public enum RefusalKind : byte
+public enum RejectionKind : byte
 {
     /// <summary>It would overwrite a change that the device has not seen.</summary>
     Conflict = 1,
@@ -37,7 +37,7 @@ public enum RefusalKind : byte
 /// <param name="Kind">Why.</param>
 /// <param name="Detail">A message for people; empty if the kind is enough.</param>
 /// <param name="Columns">The columns that are in conflict.</param>
-public sealed record UploadRefusal(int Write, int Row, RefusalKind Kind, string Detail, ImmutableArray<string> Columns);
+public sealed record UploadRefusal(int Write, int Row, RejectionKind Kind, string Detail, ImmutableArray<string> Columns);
 
 /// <summary>The device that sends an upload.</summary>
 /// <param name="Key">Its key in <see cref="SystemTables.Devices"/>.</param>

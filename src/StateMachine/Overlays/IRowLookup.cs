@@ -4,11 +4,11 @@ namespace RaftCluster.StateMachine;
 internal interface IRowLookup
 {
     /// <summary>Reads a row's metadata.</summary>
-    RowMetadata Look(string table, ReadOnlySpan<byte> key);
+    RowMetadata GetMetadata(string table, ReadOnlySpan<byte> key);
 
     /// <summary>Reads a row; null when there is none.</summary>
     Row? Find(string table, ReadOnlySpan<byte> key);
 
     /// <summary>Enumerates the rows of a range. The caller must not change rows meanwhile.</summary>
-    IEnumerable<Row> Walk(string table, KeyRange range, bool descending = false, bool withValues = true);
+    IEnumerable<Row> Scan(string table, KeyRange range, bool descending = false, bool withValues = true);
 }

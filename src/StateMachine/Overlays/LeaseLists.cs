@@ -9,14 +9,14 @@ internal sealed class LeaseLists(IRowChanges rows)
     private readonly SortedDictionary<long, SortedDictionary<RowId, bool>> _lists = [];
 
     // The change in each lease's row count, relative to the store.
-    private readonly Dictionary<long, long> _more = [];
+    private readonly Dictionary<long, long> _countDeltas = [];
 
     /// <summary>The changes in order: the lease, the row, and whether the row is now listed.</summary>
     public IEnumerable<(long Lease, RowId Row, bool Listed)> Changes =>
         _lists.Count == 0 ? [] : _lists.SelectMany(list => list.Value.Select(row => (list.Key, row.Key, row.Value)));
 
     /// <summary>The leases that lost rows, in order.</summary>
-    public long[] Left => _lists.Count == 0 ? [] : [.. _lists.Where(list => list.Value.ContainsValue(false)).Select(list => list.Key)];
+    public long[] LeasesWithRemovals => _lists.Count == 0 ? [] : [.. _lists.Where(list => list.Value.ContainsValue(false)).Select(list => list.Key)];
 
     /// <summary>Adds a row to a lease's list, or removes it.</summary>
     public void Set(long lease, in RowId row, bool listed)
@@ -35,18 +35,18 @@ internal sealed class LeaseLists(IRowChanges rows)
         if (from > 0)
         {
             Set(from, row, listed: false);
-            _more[from] = _more.GetValueOrDefault(from) - 1;
+            _countDeltas[from] = _countDeltas.GetValueOrDefault(from) - 1;
         }
 
         if (to > 0)
         {
             Set(to, row, listed: true);
-            _more[to] = _more.GetValueOrDefault(to) + 1;
+            _countDeltas[to] = _countDeltas.GetValueOrDefault(to) + 1;
         }
     }
 
     /// <summary>The number of rows of a lease. Attached locks count only if they are already stored.</summary>
-    public long CountOf(long lease) => rows.CountOfLease(lease) + _more.GetValueOrDefault(lease);
+    public long CountOf(long lease) => rows.CountOfLease(lease) + _countDeltas.GetValueOrDefault(lease);
 
     /// <summary>The rows of a lease, in order.</summary>
     public List<RowId> RowsOf(long lease)

@@ -51,86 +51,86 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     public OperationFailure? Failure { get; private set; }
 
     /// <summary>Reads a row's metadata.</summary>
-    public RowMetadata Look(string table, ReadOnlySpan<byte> key) =>
-        Own(table, key) is { } own ? own.Held : rows.Find(Utf8(table), key);
+    public RowMetadata GetMetadata(string table, ReadOnlySpan<byte> key) =>
+        FindTouched(table, key) is { } touched ? touched.Metadata : rows.Find(Utf8(table), key);
 
     public Row? Find(string table, ReadOnlySpan<byte> key)
     {
-        if (Own(table, key) is { } own)
+        if (FindTouched(table, key) is { } touched)
         {
-            return own.ToRow();
+            return touched.ToRow();
         }
 
-        var held = rows.Find(Utf8(table), key);
-        return !held.Exists ? null : new Row(
+        var metadata = rows.Find(Utf8(table), key);
+        return !metadata.Exists ? null : new Row(
             key.ToArray(),
             rows.FoundValue.ToArray(),
             rows.FoundContentType,
-            held.Revision,
-            held.Created,
-            held.Version,
-            held.Lease);
+            metadata.Revision,
+            metadata.Created,
+            metadata.Version,
+            metadata.Lease);
     }
 
     /// <summary>The value that a changed row had before this transaction; empty when there was no row.</summary>
     public byte[] ValueBefore(OverlayRow row) => rows.Find(row.Id.Table, row.Id.Key).Exists ? rows.FoundValue.ToArray() : [];
 
-    public IReadOnlyList<Row> Range(string table, KeyRange range) => [.. Walk(table, range)];
+    public IReadOnlyList<Row> Range(string table, KeyRange range) => [.. Scan(table, range)];
 
     /// <summary>Counts the rows of a range without scanning them; null if that is not possible.</summary>
-    public long? CountAtOnce(string table, KeyRange range)
+    public long? CountFromIndex(string table, KeyRange range)
     {
         if (!range.End.IsEmpty && range.Start.Span.SequenceCompareTo(range.End.Span) >= 0)
         {
             return 0;
         }
 
-        var own = TableOf(table).Between(range.Start.Span, range.End.Span, descending: false);
-        return rows.CountAtOnce(table, range)
-            + own.Sum(static row => (row.Held.Exists ? 1 : 0) - (row.Before.Exists ? 1 : 0));
+        var touched = TableOf(table).Between(range.Start.Span, range.End.Span, descending: false);
+        return rows.CountFromIndex(table, range)
+            + touched.Sum(static row => (row.Metadata.Exists ? 1 : 0) - (row.Before.Exists ? 1 : 0));
     }
 
     /// <summary>
     /// Enumerates the rows of a range, merging stored and changed rows. The caller must not change rows meanwhile.
     /// </summary>
-    public IEnumerable<Row> Walk(string table, KeyRange range, bool descending = false, bool withValues = true)
+    public IEnumerable<Row> Scan(string table, KeyRange range, bool descending = false, bool withValues = true)
     {
         if (!range.End.IsEmpty && range.Start.Span.SequenceCompareTo(range.End.Span) >= 0)
         {
             yield break;
         }
 
-        using var stored = rows.Walk(Utf8(table), range.Start.Span, range.End.Span, descending);
-        using var own = TableOf(table).Between(range.Start.Span, range.End.Span, descending).GetEnumerator();
+        using var stored = rows.Scan(Utf8(table), range.Start.Span, range.End.Span, descending);
+        using var touched = TableOf(table).Between(range.Start.Span, range.End.Span, descending).GetEnumerator();
         var hasStored = stored.Next();
-var hasOwn = own.MoveNext();
-        while (hasStored || hasOwn)
+var hasTouched = touched.MoveNext();
+        while (hasStored || hasTouched)
         {
             // Negative if the stored row comes next, positive if the changed row does, and 0 if both have the same key.
-            var order = !hasOwn ? -1 : !hasStored ? 1 : stored.Key.SequenceCompareTo(own.Current.Id.Key) * (descending ? -1 : 1);
+            var order = !hasTouched ? -1 : !hasStored ? 1 : stored.Key.SequenceCompareTo(touched.Current.Id.Key) * (descending ? -1 : 1);
             if (order < 0)
             {
                 yield return ToRow(stored, withValues);
             }
-            else if (own.Current.ToRow(withValues) is { } row)
+            else if (touched.Current.ToRow(withValues) is { } row)
             {
                 yield return row;
             }
 
             // For equal keys both iterators advance, so the changed row hides the stored one.
             hasStored = order > 0 ? hasStored : stored.Next();
-            hasOwn = order < 0 ? hasOwn : own.MoveNext();
+            hasTouched = order < 0 ? hasTouched : touched.MoveNext();
         }
     }
 
     public long Put(string table, ReadOnlySpan<byte> key, string? contentType, ReadOnlyMemory<byte> value, long lease = 0)
     {
         var row = Touch(table, key);
-        var held = row.Held;
+        var metadata = row.Metadata;
         // A row gets only one new version, however often the transaction writes it.
-        var after = held.Revision == Revision ? held : held.Written(Revision);
+        var after = metadata.Revision == Revision ? metadata : metadata.AfterWrite(Revision);
         Change(row, after with { Lease = lease });
-        (row.ContentType, row.Value) = (contentType, rows.Hold(value));
+        (row.ContentType, row.Value) = (contentType, rows.Retain(value));
         return after.Version;
     }
 
@@ -138,26 +138,26 @@ var hasOwn = own.MoveNext();
     public void SetVersion(string table, ReadOnlySpan<byte> key, long version)
     {
         var row = Touch(table, key);
-        row.Held = row.Held with { Version = version };
+        row.Metadata = row.Metadata with { Version = version };
     }
 
     /// <summary>Overrides the value of a row that this transaction has changed.</summary>
-    public void SetValue(OverlayRow row, ReadOnlyMemory<byte> value) => row.Value = rows.Hold(value);
+    public void SetValue(OverlayRow row, ReadOnlyMemory<byte> value) => row.Value = rows.Retain(value);
 
     public bool Delete(string table, ReadOnlySpan<byte> key)
     {
         // One lookup for each row, because ending a lease deletes many. An absent row must not be marked as touched,
         // because the order of touched rows affects the state hash.
-        var own = TableOf(table);
-        var row = own.Find(key);
-        if (row is null && rows.Find(own.Name, key) is { Exists: true } held)
+        var touched = TableOf(table);
+        var row = touched.Find(key);
+        if (row is null && rows.Find(touched.Name, key) is { Exists: true } metadata)
         {
-            row = new OverlayRow(new RowId(own.Name, key.ToArray()), held);
-            own.Add(row);
+            row = new OverlayRow(new RowId(touched.Name, key.ToArray()), metadata);
+            touched.Add(row);
             _touched.Add(row);
         }
 
-        if (row is not { Held.Exists: true })
+        if (row is not { Metadata.Exists: true })
         {
             return false;
         }
@@ -206,19 +206,19 @@ Raises = true;
 
     public void Fail(OperationFailure failure) => Failure ??= failure;
 
-    private static Row ToRow(IRowWalk stored, bool withValue) => new(
+    private static Row ToRow(IRowIterator stored, bool withValue) => new(
         stored.Key.ToArray(),
         withValue ? stored.Value.ToArray() : default,
         stored.ContentType,
-        stored.Held.Revision,
-        stored.Held.Created,
-        stored.Held.Version,
-        stored.Held.Lease);
+        stored.Metadata.Revision,
+        stored.Metadata.Created,
+        stored.Metadata.Version,
+        stored.Metadata.Lease);
 
     private void Change(OverlayRow row, in RowMetadata after)
     {
-        var lease = row.Held.Lease;
-        row.Held = after;
+        var lease = row.Metadata.Lease;
+        row.Metadata = after;
         if (lease != after.Lease)
         {
             Lists.Move(row.Id, lease, after.Lease);
@@ -227,19 +227,19 @@ Raises = true;
 
     private OverlayRow Touch(string table, ReadOnlySpan<byte> key)
     {
-        var own = TableOf(table);
-        if (own.Find(key) is { } known)
+        var touched = TableOf(table);
+        if (touched.Find(key) is { } known)
         {
             return known;
         }
 
-        var row = new OverlayRow(new RowId(own.Name, key.ToArray()), rows.Find(own.Name, key));
-        own.Add(row);
+        var row = new OverlayRow(new RowId(touched.Name, key.ToArray()), rows.Find(touched.Name, key));
+        touched.Add(row);
         _touched.Add(row);
         return row;
     }
 
-    private OverlayRow? Own(string table, ReadOnlySpan<byte> key) => _touched.Count > 0 ? TableOf(table).Find(key) : null;
+    private OverlayRow? FindTouched(string table, ReadOnlySpan<byte> key) => _touched.Count > 0 ? TableOf(table).Find(key) : null;
 
     private byte[] Utf8(string table) => TableOf(table).Name;
 

@@ -13,15 +13,15 @@ internal sealed class OverlayRow(RowId id, in RowMetadata before)
     public RowMetadata Before { get; } = before;
 
     /// <summary>The row's current metadata; none if the row was removed.</summary>
-    public RowMetadata Held { get; set; } = before;
+    public RowMetadata Metadata { get; set; } = before;
 
     public string? ContentType { get; set; }
 
     public ReadOnlyMemory<byte> Value { get; set; }
 
     /// <summary>Whether the row has a net change. A row that was created and removed again has none.</summary>
-    public bool IsChanged => Before.Exists || Held.Exists;
+    public bool IsChanged => Before.Exists || Metadata.Exists;
 
-    public Row? ToRow(bool withValue = true) => !Held.Exists ? null : new Row(
-        Id.Key, withValue ? Value : default, ContentType, Held.Revision, Held.Created, Held.Version, Held.Lease);
+    public Row? ToRow(bool withValue = true) => !Metadata.Exists ? null : new Row(
+        Id.Key, withValue ? Value : default, ContentType, Metadata.Revision, Metadata.Created, Metadata.Version, Metadata.Lease);
 }

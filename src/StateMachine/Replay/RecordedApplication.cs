@@ -45,7 +45,7 @@ internal sealed class RecordedApplication(IRowChanges rows)
         var listed = ListedWith(row, value);
         var before = ListedWith(row, found.Exists ? rows.FoundValue : default);
         rows.Write(after, contentType, value);
-        _changes.Written(found, row.Table, row.Key, contentType, value, version.Lease);
+        _changes.AddWrite(found, row.Table, row.Key, contentType, value, version.Lease);
         if (version.Lease > 0)
         {
             listed.Add(version.Lease);
@@ -56,7 +56,7 @@ internal sealed class RecordedApplication(IRowChanges rows)
             before.Add(found.Lease);
         }
 
-        List(row, before, listed);
+        UpdateLeaseLists(row, before, listed);
     }
 
     /// <summary>Replays a delete.</summary>
@@ -66,13 +66,13 @@ internal sealed class RecordedApplication(IRowChanges rows)
         var found = Find(ChangeOperation.Delete, row);
         var before = ListedWith(row, rows.FoundValue);
         rows.Remove(_transaction.Revision);
-        _changes.Deleted(found, row.Table, row.Key);
+        _changes.AddDelete(found, row.Table, row.Key);
         if (found.Lease > 0)
         {
             before.Add(found.Lease);
         }
 
-        List(row, before, []);
+        UpdateLeaseLists(row, before, []);
     }
 
     /// <summary>Replays the clearing of a range.</summary>
@@ -80,11 +80,11 @@ internal sealed class RecordedApplication(IRowChanges rows)
     {
         foreach (var (lease, row) in rows.LeasedRows(table, range))
         {
-            rows.List(lease, row, listed: false);
+            rows.SetListed(lease, row, listed: false);
         }
 
         rows.RemoveAll(table, range, size, _transaction.Revision);
-        _changes.Cleared(table, range, size);
+        _changes.AddClear(table, range, size);
     }
 
     /// <summary>Ends the transaction.</summary>
@@ -92,7 +92,7 @@ internal sealed class RecordedApplication(IRowChanges rows)
     public AppliedPosition Complete()
     {
         var hash = _changes.Complete();
-        rows.Log(_transaction.Revision, _changes.Record);
+        rows.AppendToChangeLog(_transaction.Revision, _changes.Record);
         return new AppliedPosition(_transaction.Index, _transaction.Term, _transaction.Revision, hash, _transaction.Time);
     }
 
@@ -114,9 +114,9 @@ internal sealed class RecordedApplication(IRowChanges rows)
             return [];
         }
 
-        var held = LockRow.Read(value);
-        HashSet<long> leases = [.. held.Waiters.Select(waiter => waiter.Lease)];
-        if (held.Holder is { } holder)
+        var lockRow = LockRow.Read(value);
+        HashSet<long> leases = [.. lockRow.Waiters.Select(waiter => waiter.Lease)];
+        if (lockRow.Holder is { } holder)
         {
             leases.Add(holder.Lease);
         }
@@ -124,16 +124,16 @@ internal sealed class RecordedApplication(IRowChanges rows)
         return leases;
     }
 
-    private void List(in RowId row, HashSet<long> before, HashSet<long> after)
+    private void UpdateLeaseLists(in RowId row, HashSet<long> before, HashSet<long> after)
     {
         foreach (var lease in before.Except(after))
         {
-            rows.List(lease, row, listed: false);
+            rows.SetListed(lease, row, listed: false);
         }
 
         foreach (var lease in after.Except(before))
         {
-            rows.List(lease, row, listed: true);
+            rows.SetListed(lease, row, listed: true);
         }
     }
 }

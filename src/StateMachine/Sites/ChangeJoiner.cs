@@ -5,7 +5,7 @@ namespace RaftCluster.StateMachine.Sites;
 /// </summary>
 public sealed class ChangeJoiner
 {
-    private ReadOnlyMemory<byte> _begun;
+    private ReadOnlyMemory<byte> _partial;
 
     /// <summary>Adds the next bytes.</summary>
     /// <param name="bytes">The bytes.</param>
@@ -13,9 +13,9 @@ public sealed class ChangeJoiner
     /// <returns>The changes that are complete now.</returns>
     public ReadOnlyMemory<byte> Add(ReadOnlySpan<byte> bytes, bool isLast)
     {
-        byte[] all = [.. _begun.Span, .. bytes];
-        var whole = isLast ? all.Length : SiteChange.LengthOfWhole(all);
-        _begun = all.AsMemory(whole);
-        return all.AsMemory(0, whole);
+        byte[] all = [.. _partial.Span, .. bytes];
+        var completeLength = isLast ? all.Length : SiteChange.LengthOfComplete(all);
+        _partial = all.AsMemory(completeLength);
+        return all.AsMemory(0, completeLength);
     }
 }

@@ -12,7 +12,7 @@ internal static class ColumnConflicts
     /// <summary>The writes of one row that lose against concurrent writes of the other, each with its winner.</summary>
     public static IEnumerable<(Stamp Lost, Stamp Winner)> LostBy(MergedRow one, MergedRow other)
     {
-        if (!one.IsThere)
+        if (!one.Exists)
         {
             if (!other.Seen.Has(one.Last) && other.Writes.Any(write => !one.Seen.Has(write)))
             {
@@ -26,12 +26,12 @@ internal static class ColumnConflicts
         {
             switch (column, other.Columns.GetValueOrDefault(name))
             {
-                case (MergedColumn.Latest mine, MergedColumn.Latest its) when Loses(new(mine.Stamp, mine.Json ?? default), new(its.Stamp, its.Json ?? default)):
-                    yield return (mine.Stamp, its.Stamp);
+                case (MergedColumn.Latest mine, MergedColumn.Latest theirs) when Loses(new(mine.Stamp, mine.Json ?? default), new(theirs.Stamp, theirs.Json ?? default)):
+                    yield return (mine.Stamp, theirs.Stamp);
                     break;
-                case (_, { } its) when its.Rank != column.Rank && (one.IsBranched || other.IsBranched):
+                case (_, { } theirs) when theirs.Rank != column.Rank && (one.IsBranched || other.IsBranched):
                     var lost = column.LatestUnseen(one.Seen, other.Seen);
-var winner = its.LatestUnseen(other.Seen, one.Seen);
+var winner = theirs.LatestUnseen(other.Seen, one.Seen);
                     // The time 1 marks a default, which no client wrote.
                     if (lost.Time > 1 && lost < winner)
                     {
@@ -39,10 +39,10 @@ var winner = its.LatestUnseen(other.Seen, one.Seen);
                     }
 
                     break;
-                case (MergedColumn.Many { IsMap: true } mine, MergedColumn.Many its):
+                case (MergedColumn.Many { IsMap: true } mine, MergedColumn.Many theirs):
                     foreach (var (member, writes) in mine.Items)
                     {
-                        if (its.Items.TryGetValue(member, out var others) && !one.Seen.Has(others.Last().Key) && Loses(writes.Last(), others.Last()))
+                        if (theirs.Items.TryGetValue(member, out var others) && !one.Seen.Has(others.Last().Key) && Loses(writes.Last(), others.Last()))
                         {
                             yield return (writes.Last().Key, others.Last().Key);
                         }
@@ -52,12 +52,12 @@ var winner = its.LatestUnseen(other.Seen, one.Seen);
             }
         }
 
-        bool Loses(KeyValuePair<Stamp, ReadOnlyMemory<byte>> mine, KeyValuePair<Stamp, ReadOnlyMemory<byte>> its) =>
-            mine.Key < its.Key && !other.Seen.Has(mine.Key) && !mine.Value.Span.SequenceEqual(its.Value.Span);
+        bool Loses(KeyValuePair<Stamp, ReadOnlyMemory<byte>> mine, KeyValuePair<Stamp, ReadOnlyMemory<byte>> theirs) =>
+            mine.Key < theirs.Key && !other.Seen.Has(mine.Key) && !mine.Value.Span.SequenceEqual(theirs.Value.Span);
     }
 
     /// <summary>Whether a row still has a value from a write that could lose.</summary>
-    public static bool Shows(MergedRow row, Stamp write) =>
+    public static bool HasValueFrom(MergedRow row, Stamp write) =>
         row.Last == write || row.Columns.Values.Any(column => column switch
     {
         MergedColumn.Latest latest => latest.Stamp == write,

@@ -33,7 +33,7 @@ public sealed class ConflictCounts
     /// </summary>
     /// <param name="key">Its key.</param>
     /// <param name="change">1 or -1; 0 for one that was overwritten.</param>
-    internal void Follow(ReadOnlySpan<byte> key, int change)
+    internal void OnConflictRowChanged(ReadOnlySpan<byte> key, int change)
     {
         if (change == 0)
         {

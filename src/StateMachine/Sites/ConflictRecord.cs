@@ -22,14 +22,14 @@ public static class ConflictRecord
 
     /// <summary>Encodes a version that lost.</summary>
     public static byte[] Lost(
-        ReadOnlyMemory<byte> key, RowVersion lost, long noted, Seen? winners = null, ulong copiedFrom = 0) =>
+        ReadOnlyMemory<byte> key, RowVersion lost, long noted, VersionVector? winners = null, ulong copiedFrom = 0) =>
         Write(key, "lost", lost, noted, winners, copiedFrom);
 
     /// <summary>The writes that a lost version lost to: all other writes that its record has seen.</summary>
     /// <remarks>
     /// One of them is from its own site if a writer there resolved a conflict without naming this version.
     /// </remarks>
-    public static Seen WinnersOf(SharedRecord lost)
+    public static VersionVector WinnersOf(SharedRecord lost)
     {
         var seen = lost.Versions.Seen;
 var stamp = lost.Versions.Newest!.Stamp;
@@ -40,10 +40,10 @@ var stamp = lost.Versions.Newest!.Stamp;
     /// Adds further winners to those of a stored version, keeping the earliest of each origin; null if they add
     /// nothing.
     /// </summary>
-    public static Seen? MoreWinners(SharedRecord kept, Seen further)
+    public static VersionVector? MoreWinners(SharedRecord stored, VersionVector further)
     {
-        var known = WinnersOf(kept);
-        var all = Seen.Of(
+        var known = WinnersOf(stored);
+        var all = VersionVector.Of(
             known.Origins.Concat(further.Origins).OrderBy(static one => one.Number).DistinctBy(
                 static one => one.Origin));
         return known.Origins.IsEmpty || all.Equals(known) ? null : all;
@@ -65,8 +65,8 @@ var stamp = lost.Versions.Newest!.Stamp;
 
         var stamp = Stamp.At(time.GetInt64(), OriginOf(root.GetProperty("site").GetString()!));
         var seen = root.TryGetProperty("to", out var winners)
-            ? Seen.Of(winners.EnumerateObject().Select(static one => (OriginOf(one.Name), one.Value.GetInt64())))
-            : Seen.Nothing;
+            ? VersionVector.Of(winners.EnumerateObject().Select(static one => (OriginOf(one.Name), one.Value.GetInt64())))
+            : VersionVector.Empty;
         var content = root.TryGetProperty("value", out var value) ? JsonMarshal.GetRawUtf8Value(value).ToArray() : null;
         return new SharedRecord(key, RowVersions.Of(seen, [new RowVersion(stamp, IsDelete: content is null, content)]))
         {
@@ -78,7 +78,7 @@ var stamp = lost.Versions.Newest!.Stamp;
         ulong.Parse(site, NumberStyles.AllowHexSpecifier, NumberFormatInfo.InvariantInfo);
 
     private static byte[] Write(
-        ReadOnlyMemory<byte> key, string state, RowVersion? lost, long noted, Seen? winners = null, ulong from = 0)
+        ReadOnlyMemory<byte> key, string state, RowVersion? lost, long noted, VersionVector? winners = null, ulong from = 0)
     {
         var json = new RowJson();
         json.Begin('{');

@@ -57,10 +57,10 @@ var theirs = other.Versions;
 
     /// <summary>Lists the writes that are expired after two records were merged.</summary>
     /// <param name="expiries">The expiries of the merged row.</param>
-    /// <param name="both">The merged row.</param>
+    /// <param name="merged">The merged row.</param>
     /// <param name="one">One record.</param>
     /// <param name="other">The other one.</param>
-    public static Expiries AfterMerge(Expiries expiries, RowVersions both, SharedRecord one, SharedRecord other)
+    public static Expiries AfterMerge(Expiries expiries, RowVersions merged, SharedRecord one, SharedRecord other)
     {
         if (one.Expiries.IsEmpty && other.Expiries.IsEmpty)
         {
@@ -68,7 +68,7 @@ var theirs = other.Versions;
         }
 
         var expired = Ended(one).Union(Ended(other))
-            .Where(stamp => !Has(both, stamp) && !HasRemoved(one, stamp) && !HasRemoved(other, stamp));
+            .Where(stamp => !Has(merged, stamp) && !HasRemoved(one, stamp) && !HasRemoved(other, stamp));
         return List(expiries, expired, one.Expiries.With(other.Expiries));
     }
 

@@ -30,7 +30,7 @@ public sealed class Expiries
     public Expiry OfRow(RowVersions row) => row switch
     {
         _ when IsEmpty => default,
-        { Merged: { IsThere: true } merged } => OfLongest(merged.Writes),
+        { Merged: { Exists: true } merged } => OfLongest(merged.Writes),
         { Newest: { IsDelete: false } newest } => Of(newest.Stamp),
         _ => default,
     };
@@ -45,8 +45,8 @@ public sealed class Expiries
         }
 
         var live = row.Versions.Where(static version => !version.IsDelete).ToList();
-        var taken = live.FindAll(version => version.Content.Span.SequenceEqual(value.Span));
-        return OfLongest((taken.Count > 0 ? taken : live).Select(static version => version.Stamp));
+        var matching = live.FindAll(version => version.Content.Span.SequenceEqual(value.Span));
+        return OfLongest((matching.Count > 0 ? matching : live).Select(static version => version.Stamp));
     }
 
     /// <summary>Whether a version is the tombstone of an expiry, rather than a client's delete.</summary>
@@ -67,8 +67,8 @@ public sealed class Expiries
 
     /// <summary>Whether one version lasts at least as long as another. A client's lease may last forever.</summary>
     public bool Outlasts(in Stamp one, in Stamp other) =>
-        Of(one).IsNever || Of(one).IsHeld
-        || (!Of(other).IsNever && !Of(other).IsHeld && Of(one).Deadline >= Of(other).Deadline);
+        Of(one).IsNever || Of(one).IsOnClientLease
+        || (!Of(other).IsNever && !Of(other).IsOnClientLease && Of(one).Deadline >= Of(other).Deadline);
 
     /// <summary>
     /// Returns a copy with a version's expiry. A deadline only moves later, and an expiry of never has no effect.
@@ -86,9 +86,9 @@ public sealed class Expiries
         : With(row.Newest!.Stamp, expiry);
 
     /// <summary>Returns a copy without clients' leases, which older sites would mistake for deadlines.</summary>
-    public Expiries WithoutHeld() => IsEmpty
+    public Expiries WithoutClientLeases() => IsEmpty
         ? this
-        : new Expiries(_all.RemoveRange(_all.Where(static one => one.Value.IsHeld).Select(static one => one.Key)));
+        : new Expiries(_all.RemoveRange(_all.Where(static one => one.Value.IsOnClientLease).Select(static one => one.Key)));
 
     /// <summary>Returns a copy in which each version has the latest deadline of its lease.</summary>
     public Expiries AlignedByLease() =>
@@ -112,7 +112,7 @@ public sealed class Expiries
             return this;
         }
 
-        if (row.Merged is { IsThere: true } merged)
+        if (row.Merged is { Exists: true } merged)
         {
             return merged.Writes.Aggregate(None, (all, stamp) => all.With(stamp, Of(stamp)));
         }
@@ -137,7 +137,7 @@ public sealed class Expiries
         {
             var stamp = Stamp.At(reader.I64("time"), (ulong)reader.I64("origin"));
             var expiry = new Expiry(reader.I64("deadline"), reader.I64("time to live"), reader.I64("lease"));
-            reader.Require(expiry.Deadline is > 0 and <= Expiry.Latest, "a deadline is no time");
+            reader.Require(expiry.Deadline is > 0 and <= Expiry.MaxDeadline, "a deadline is no time");
             reader.Require(
                 expiry.TtlMs > 0 && expiry.TtlMs <= expiry.Deadline / 1000 && expiry.SharedId > 0,
                 "a deadline has no lease");
@@ -162,7 +162,7 @@ public sealed class Expiries
         var longest = expiries.Aggregate(default(Expiry), Expiry.Later);
 
         // It is unknown whether a client's lease outlasts another expiry, so a row with both does not expire.
-        return expiries.Exists(one => one.IsNever || (longest.IsHeld && one != longest)) ? default : longest;
+        return expiries.Exists(one => one.IsNever || (longest.IsOnClientLease && one != longest)) ? default : longest;
     }
 
     private Expiry LatestOfLease(Expiry expiry) =>

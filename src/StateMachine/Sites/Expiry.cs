@@ -12,34 +12,34 @@ namespace RaftCluster.StateMachine.Sites;
 public readonly record struct Expiry(long Deadline, long TtlMs, long SharedId)
 {
     /// <summary>The maximum deadline.</summary>
-    internal const long Latest = 100_000_000_000_000_000;
+    internal const long MaxDeadline = 100_000_000_000_000_000;
 
     /// <summary>
-    /// The deadlines from here to <see cref="Latest"/> are not times: each encodes the hash of a site's name.
+    /// The deadlines from here to <see cref="MaxDeadline"/> are not times: each encodes the hash of a site's name.
     /// </summary>
-    private const long FirstHeld = Latest - (1L << 32);
+    private const long FirstClientLeaseDeadline = MaxDeadline - (1L << 32);
 
     /// <summary>The expiry of a version that ended with a lease of its site. No keep-alive brings it back.</summary>
-    internal static Expiry Final { get; } = new(Latest, Latest / 1000, SharedId: 1);
+    internal static Expiry Final { get; } = new(MaxDeadline, MaxDeadline / 1000, SharedId: 1);
 
     /// <summary>Whether the version never expires.</summary>
     public bool IsNever => Deadline == 0;
 
     /// <summary>Whether the version is on a client's lease. Only the site of that lease knows when it ends.</summary>
-    public bool IsHeld => Deadline is >= FirstHeld and < Latest;
+    public bool IsOnClientLease => Deadline is >= FirstClientLeaseDeadline and < MaxDeadline;
 
     /// <summary>Whether each site expires the version by its own clock.</summary>
-    public bool IsTimed => Deadline is > 0 and < FirstHeld;
+    public bool IsTimed => Deadline is > 0 and < FirstClientLeaseDeadline;
 
-    /// <summary>If it <see cref="IsHeld"/>: the <see cref="SiteNames.HashOf"/> of the lease's site.</summary>
-    public ulong Holder => (ulong)(Deadline - FirstHeld);
+    /// <summary>If it <see cref="IsOnClientLease"/>: the <see cref="SiteNames.HashOf"/> of the lease's site.</summary>
+    public ulong LeaseSite => (ulong)(Deadline - FirstClientLeaseDeadline);
 
     /// <summary>When the lease was last renewed.</summary>
     internal long Renewed => Deadline - (1000 * TtlMs);
 
     /// <summary>The expiry of the versions on a lease that a client of a site has created.</summary>
-    internal static Expiry HeldBy(string site, long ttlMs, long sharedId) =>
-        new(FirstHeld + (long)SiteNames.HashOf(site), ttlMs, sharedId);
+    internal static Expiry OfClientLease(string site, long ttlMs, long sharedId) =>
+        new(FirstClientLeaseDeadline + (long)SiteNames.HashOf(site), ttlMs, sharedId);
 
     /// <summary>The one with the later deadline. All sites break a tie the same way.</summary>
     internal static Expiry Later(Expiry one, Expiry other) =>

@@ -27,10 +27,10 @@ public static class ExpiryLeases
     private const long FirstProxyId = FirstId + (FirstId / 2);
 
     /// <summary>
-    /// When the rows on a lease expire at all sites. For a lease that a client created, use <see cref="HeldBy"/>.
+    /// When the rows on a lease expire at all sites. For a lease that a client created, use <see cref="OfClientLease"/>.
     /// </summary>
     public static Expiry ExpiryOf(long id, LeaseRecord lease) => lease.Implicit
-        ? new Expiry(Math.Min(lease.Created + (1000 * lease.TtlMs), Expiry.Latest), lease.TtlMs, SharedIdOf(id, lease))
+        ? new Expiry(Math.Min(lease.Created + (1000 * lease.TtlMs), Expiry.MaxDeadline), lease.TtlMs, SharedIdOf(id, lease))
         : default;
 
     /// <summary>The expiry that is sent to the other sites with a row on a lease.</summary>
@@ -44,8 +44,8 @@ public static class ExpiryLeases
     /// <summary>
     /// The expiry of the rows on a lease that a client of a site has created; never for other leases.
     /// </summary>
-    public static Expiry HeldBy(string site, long id, LeaseRecord lease) =>
-        lease.Implicit ? default : Expiry.HeldBy(site, lease.TtlMs, SharedIdOf(id, lease));
+    public static Expiry OfClientLease(string site, long id, LeaseRecord lease) =>
+        lease.Implicit ? default : Expiry.OfClientLease(site, lease.TtlMs, SharedIdOf(id, lease));
 
     /// <summary>The proxy leases in a view, each with the revision that created it.</summary>
     public static IEnumerable<(long Id, long Created, Expiry Expiry)> Proxies(IRowReader view)
@@ -54,7 +54,7 @@ public static class ExpiryLeases
         foreach (var row in view.Range(SystemTables.Leases, keys, view.Position.Revision))
         {
             var id = LeaseRecord.IdOf(row.Key.Span);
-            if (id >= FirstProxyId && ExpiryOf(id, LeaseRecord.Read(row.Value.Span)) is { IsHeld: true } expiry)
+            if (id >= FirstProxyId && ExpiryOf(id, LeaseRecord.Read(row.Value.Span)) is { IsOnClientLease: true } expiry)
             {
                 yield return (id, row.Created, expiry);
             }
@@ -69,12 +69,12 @@ public static class ExpiryLeases
     internal static long TimeLeft(long id, LeaseRecord lease, long now)
     {
         var expiry = ExpiryOf(id, lease);
-        return expiry.IsHeld ? Unlimited : Math.Min((expiry.Deadline - now + 999) / 1000, lease.TtlMs);
+        return expiry.IsOnClientLease ? Unlimited : Math.Min((expiry.Deadline - now + 999) / 1000, lease.TtlMs);
     }
 
-    /// <summary><see cref="HeldBy"/> for a lease of this site; never before version 3 of the rules.</summary>
-    internal static Expiry HeldHere(Overlay rows, SharedTables shared, long id) =>
-        shared.HasThirdRules && Find(rows, id) is { } lease ? HeldBy(shared.Name!, id, lease) : default;
+    /// <summary><see cref="OfClientLease"/> for a lease of this site; never before version 3 of the rules.</summary>
+    internal static Expiry OfLocalClientLease(Overlay rows, SharedTables shared, long id) =>
+        shared.UsesRulesV3 && Find(rows, id) is { } lease ? OfClientLease(shared.Name!, id, lease) : default;
 
     /// <summary>
     /// The expiry that is sent to the other sites with a row, by the id of its lease, which is 0 for none.
@@ -89,22 +89,22 @@ public static class ExpiryLeases
     /// <param name="rows">The rows.</param>
     /// <param name="shared">The shared tables.</param>
     /// <param name="id">The lease that the row is on now; 0 for none.</param>
-    /// <param name="place">The key of the row's record.</param>
-    internal static Expiry ExpiryOfWrite(Overlay rows, SharedTables shared, long id, byte[] place)
+    /// <param name="recordKey">The key of the row's record.</param>
+    internal static Expiry ExpiryOfWrite(Overlay rows, SharedTables shared, long id, byte[] recordKey)
     {
         if (Find(rows, id) is not { Implicit: true } lease)
         {
-            return HeldHere(rows, shared, id);
+            return OfLocalClientLease(rows, shared, id);
         }
 
-        var told = ExpiryOf(id, lease, rows.Time);
-        if (!told.IsNever || rows.Find(SystemTables.Versions, place) is not { } stored)
+        var expiry = ExpiryOf(id, lease, rows.Time);
+        if (!expiry.IsNever || rows.Find(SystemTables.Versions, recordKey) is not { } stored)
         {
-            return told;
+            return expiry;
         }
 
         var due = ExpiryOf(id, lease);
-        return SharedRecord.ExpiriesOf(stored.Value.Span).Has(due) ? due : told;
+        return SharedRecord.ExpiriesOf(stored.Value.Span).Has(due) ? due : expiry;
     }
 
     /// <summary>
@@ -113,7 +113,7 @@ public static class ExpiryLeases
     /// </summary>
     public static IEnumerable<(long Id, long Created, long Deadline)> Replicated(IRowReader view)
     {
-        if (!SharedRows.HasSecondRules(view))
+        if (!SharedRows.UsesRulesV2(view))
         {
             yield break;
         }
@@ -121,7 +121,7 @@ public static class ExpiryLeases
         var shared = new SharedTables();
         foreach (var table in view.Range(SystemTables.Tables, KeyRange.All, view.Position.Revision))
         {
-            shared.FollowTable(table.Key.Span, table.Value.Span);
+            shared.OnTableChanged(table.Key.Span, table.Value.Span);
         }
 
         foreach (var (id, created, lease) in shared.Any ? LeaseRecord.All(view) : [])
@@ -137,28 +137,28 @@ public static class ExpiryLeases
     /// <summary>Finds or creates this site's lease for an expiry, and extends it to the deadline.</summary>
     /// <param name="rows">The rows.</param>
     /// <param name="expiry">The expiry.</param>
-    /// <param name="present">The lease that the row is on; 0 for none.</param>
+    /// <param name="currentLease">The lease that the row is on; 0 for none.</param>
     /// <returns>Its id; 0 for never.</returns>
-    internal static long At(Overlay rows, Expiry expiry, long present)
+    internal static long FindOrCreate(Overlay rows, Expiry expiry, long currentLease)
     {
         if (expiry.IsNever)
         {
             return 0;
         }
 
-        if (TryRenew(rows, present, expiry))
+        if (TryRenew(rows, currentLease, expiry))
         {
-            return present;
+            return currentLease;
         }
 
-        var first = expiry.IsHeld
+        var first = expiry.IsOnClientLease
             ? FirstProxyId + (expiry.SharedId % (FirstId / 4))
             : FirstId + (expiry.SharedId % (FirstId / 2));
         for (var id = first; ; id++)
         {
-            if (!rows.Look(SystemTables.Leases, LeaseRecord.KeyOf(id)).Exists)
+            if (!rows.GetMetadata(SystemTables.Leases, LeaseRecord.KeyOf(id)).Exists)
             {
-                Make(rows, id, expiry);
+                Create(rows, id, expiry);
                 return id;
             }
 
@@ -189,7 +189,7 @@ public static class ExpiryLeases
             // The lease's row is recreated, so that an expiry which the leader has proposed for the old deadline misses
             // it.
             rows.Delete(SystemTables.Leases, LeaseRecord.KeyOf(id));
-            Make(rows, id, expiry);
+            Create(rows, id, expiry);
         }
 
         return true;
@@ -202,12 +202,12 @@ public static class ExpiryLeases
             : null;
 
     /// <summary>Whether a row was removed by the end of its lease, rather than by a writer.</summary>
-    internal static bool HasTaken(Overlay rows, OverlayRow row) =>
-        !row.Held.Exists && row.Before.Lease > 0
+    internal static bool WasRemovedByLease(Overlay rows, OverlayRow row) =>
+        !row.Metadata.Exists && row.Before.Lease > 0
         && (row.Before.Lease == rows.TrimmedLease
-            || !rows.Look(SystemTables.Leases, LeaseRecord.KeyOf(row.Before.Lease)).Exists);
+            || !rows.GetMetadata(SystemTables.Leases, LeaseRecord.KeyOf(row.Before.Lease)).Exists);
 
-    private static void Make(Overlay rows, long id, Expiry expiry) => LeaseRules.Make(
+    private static void Create(Overlay rows, long id, Expiry expiry) => LeaseRules.Create(
         rows, id, new LeaseRecord(expiry.TtlMs, Implicit: true, expiry.Renewed) { SharedId = expiry.SharedId });
 
     /// <summary>
@@ -238,8 +238,8 @@ public static class ExpiryLeases
             return row.Table == SystemTables.Conflicts;
         }
 
-        var place = SharedRows.KeyOf(row.Table, row.Key.Span);
-        return view.Get(SystemTables.Versions, place, view.Position.Revision) is { } stored
+        var recordKey = SharedRows.KeyOf(row.Table, row.Key.Span);
+        return view.Get(SystemTables.Versions, recordKey, view.Position.Revision) is { } stored
             && SharedRecord.Read(stored.Value) is var record
             && record.Expiries.OfRow(record.Versions).Deadline == deadline;
     }

@@ -10,21 +10,21 @@ namespace RaftCluster.StateMachine.Sites;
 /// </summary>
 internal static class LocalWrites
 {
-    private const int MostHeld = 8;
+    private const int MaxCached = 8;
 
     /// <summary>
     /// Why a transaction must fail: a row's home is another site, or a row has a conflict that the writer must resolve.
     /// Null if it may proceed.
     /// </summary>
-    public static (FailureKind Kind, string Why)? Refuse(Overlay rows, SharedTables shared)
+    public static (FailureKind Kind, string Why)? Reject(Overlay rows, SharedTables shared)
     {
         foreach (var row in rows.Changes)
         {
             if (shared.Find(row.Id.Table) is { Rule: ConflictRule.Prompt or ConflictRule.Home } table
-                && !ExpiryLeases.HasTaken(rows, row)
-                && Refuse(rows, shared, table, row.Id.Key) is { } refusal)
+                && !ExpiryLeases.WasRemovedByLease(rows, row)
+                && Reject(rows, shared, table, row.Id.Key) is { } rejection)
             {
-                return refusal;
+                return rejection;
             }
         }
 
@@ -32,7 +32,7 @@ internal static class LocalWrites
     }
 
     /// <summary>Why this site may not write one row of a shared table; null when it may.</summary>
-    public static (FailureKind Kind, string Why)? Refuse(
+    public static (FailureKind Kind, string Why)? Reject(
         Overlay rows, SharedTables shared, SharedTable table, ReadOnlySpan<byte> key)
     {
         if (table.Rule is not (ConflictRule.Prompt or ConflictRule.Home))
@@ -47,7 +47,7 @@ internal static class LocalWrites
             return null;
         }
 
-        if (shared.RefuseElsewhere(table, key) is { } elsewhere)
+        if (shared.RejectUnlessHome(table, key) is { } elsewhere)
         {
             return (FailureKind.NotHome, elsewhere);
         }
@@ -76,8 +76,8 @@ internal static class LocalWrites
                 continue;
             }
 
-            var place = SharedRows.KeyOf(table.Name, row.Id.Key);
-            var record = rows.Find(SystemTables.Versions, place);
+            var recordKey = SharedRows.KeyOf(table.Name, row.Id.Key);
+            var record = rows.Find(SystemTables.Versions, recordKey);
             if (record?.Revision == rows.Revision)
             {
                 // A merge or an expiry wrote it, and has stamped it already.
@@ -86,14 +86,14 @@ internal static class LocalWrites
 
             // Versions may contain complete rows, so only a few are cached, and the rest are read again.
             var before = VersionsBefore(rows, table, row, record);
-            (written ??= []).Add((table, row, place, written.Count < MostHeld ? before : null));
+            (written ??= []).Add((table, row, recordKey, written.Count < MaxCached ? before : null));
             time = Math.Max(time, SharedRows.LatestIn(before.Seen) + 1);
         }
 
         for (var at = 0; at < written?.Count; at++)
         {
-            var (table, row, place, held) = written[at];
-            var before = held ?? VersionsBefore(rows, table, row, rows.Find(SystemTables.Versions, place));
+            var (table, row, recordKey, cached) = written[at];
+            var before = cached ?? VersionsBefore(rows, table, row, rows.Find(SystemTables.Versions, recordKey));
             var stamp = Stamp.At(time, shared.OriginIn(table));
             // A stored row may have any time, even the maximum.
             Invariant.Holds(
@@ -103,12 +103,12 @@ internal static class LocalWrites
             stamp = Mutant.Is(SiteMutants.TimeWithoutStep) ? Stamp.At(rows.Time, stamp.Origin) : stamp;
 #endif
             var versions = Write(rows, shared, table, row, before, stamp);
-            var expiry = shared.HasSecondRules
-                ? ExpiryLeases.ExpiryOfWrite(rows, shared, row.Held.Lease, place)
+            var expiry = shared.UsesRulesV2
+                ? ExpiryLeases.ExpiryOfWrite(rows, shared, row.Metadata.Lease, recordKey)
                 : default;
             var expiries = Expiries.None.With(MergedWrites.StampOf(versions), expiry);
-            if (shared.HasThirdRules && before.Newest is not null && !expiry.IsNever
-                && rows.Find(SystemTables.Versions, place) is { } stored)
+            if (shared.UsesRulesV3 && before.Newest is not null && !expiry.IsNever
+                && rows.Find(SystemTables.Versions, recordKey) is { } stored)
             {
                 var record = new SharedRecord(row.Id.Key, before)
                 {
@@ -117,7 +117,7 @@ internal static class LocalWrites
                 expiries = ExpiredWrites.AfterWrite(expiries, versions, record);
             }
 
-            SharedRows.Store(rows, place, new SharedRecord(row.Id.Key, versions) { Expiries = expiries }, before);
+            SharedRows.Store(rows, recordKey, new SharedRecord(row.Id.Key, versions) { Expiries = expiries }, before);
         }
     }
 
@@ -140,13 +140,13 @@ internal static class LocalWrites
         {
             var seen = before.Seen;
 #if CHAOS
-            seen = Mutant.Is(SiteMutants.ClaimSeenAll) ? Seen.Of(seen.Origins.Select(one => (one.Origin, stamp.Time - 1))) : seen;
+            seen = Mutant.Is(SiteMutants.ClaimSeenAll) ? VersionVector.Of(seen.Origins.Select(one => (one.Origin, stamp.Time - 1))) : seen;
 #endif
-            return RowVersions.Of(seen, [new RowVersion(stamp, IsDelete: !row.Held.Exists, default)]);
+            return RowVersions.Of(seen, [new RowVersion(stamp, IsDelete: !row.Metadata.Exists, default)]);
         }
 
         var merged = MergedWrites.Write(
-            rows, shared, table, before, stamp, row.Held.Exists ? row.Value : (ReadOnlyMemory<byte>?)null);
+            rows, shared, table, before, stamp, row.Metadata.Exists ? row.Value : (ReadOnlyMemory<byte>?)null);
         // Store the merged form, so that the row has the same bytes at all sites.
         rows.SetValue(row, merged.Newest!.Content);
         return merged;

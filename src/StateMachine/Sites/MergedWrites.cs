@@ -26,7 +26,7 @@ internal static class MergedWrites
         ReadOnlyMemory<byte>? value)
     {
         var row = SharedRows.InColumns(before, table.Columns!);
-        if (!shared.HasSecondRules && !row.IsBranched)
+        if (!shared.UsesRulesV2 && !row.IsBranched)
         {
             return RowVersions.Of(row.Write(stamp, value, default, table.Columns));
         }

@@ -12,14 +12,14 @@ internal static class RowExpiry
     /// <summary>Expires the versions whose leases ended in this transaction. All other versions stay.</summary>
     public static void EndAll(Overlay rows, SharedTables shared)
     {
-        var taken = rows.Changes.Where(row => ExpiryLeases.HasTaken(rows, row)).ToList();
+        var removed = rows.Changes.Where(row => ExpiryLeases.WasRemovedByLease(rows, row)).ToList();
         // Older concurrent versions go first, or they would briefly become the row.
-        foreach (var row in taken.Where(static row => row.Id.Table.AsSpan().SequenceEqual("$conflicts"u8)))
+        foreach (var row in removed.Where(static row => row.Id.Table.AsSpan().SequenceEqual("$conflicts"u8)))
         {
-            EndBeside(rows, shared, row.Id.Key);
+            EndOlderVersion(rows, shared, row.Id.Key);
         }
 
-        foreach (var row in taken)
+        foreach (var row in removed)
         {
             if (shared.Find(row.Id.Table) is { } table)
             {
@@ -38,7 +38,7 @@ internal static class RowExpiry
         }
 
         var expiry = ExpiryLeases.ExpiryOf(id, lease);
-        if (expiry.IsHeld)
+        if (expiry.IsOnClientLease)
         {
             // Only the site of a client's lease tracks its time.
             return true;
@@ -46,9 +46,9 @@ internal static class RowExpiry
 
         // Always advance the deadline: the time of a history that was ahead stands still, and the other sites must
         // notice the keep-alive.
-        var earliest = shared.HasThirdRules ? expiry.Deadline + 1 : expiry.Deadline;
+        var earliest = shared.UsesRulesV3 ? expiry.Deadline + 1 : expiry.Deadline;
         var deadline = Math.Max(earliest, rows.Time + (1000 * lease.TtlMs));
-        expiry = expiry with { Deadline = Math.Min(deadline, Expiry.Latest) };
+        expiry = expiry with { Deadline = Math.Min(deadline, Expiry.MaxDeadline) };
         _ = ExpiryLeases.TryRenew(rows, id, expiry);
         foreach (var (name, key) in rows.RowsOfLease(id))
         {
@@ -56,14 +56,14 @@ internal static class RowExpiry
             {
                 // The expiry of a merged row is a delete, which only a concurrent write beats. So the keep-alive writes
                 // the row again.
-                var place = SharedRows.KeyOf(name, key.Span);
+                var recordKey = SharedRows.KeyOf(name, key.Span);
                 var before = SharedRows.Of(
-                    key, rows.Find(SystemTables.Versions, place)?.Value, row.Value, table.BaseOrigin);
+                    key, rows.Find(SystemTables.Versions, recordKey)?.Value, row.Value, table.BaseOrigin);
                 var stamp = NextStamp(rows, shared.OriginIn(table), before.Versions);
                 var versions = MergedWrites.Write(rows, shared, table, before.Versions, stamp, row.Value);
                 var expiries = Expiries.None.With(MergedWrites.StampOf(versions), expiry);
-                expiries = shared.HasThirdRules ? ExpiredWrites.AfterWrite(expiries, versions, before) : expiries;
-                SharedRows.Store(rows, place, new SharedRecord(key, versions) { Expiries = expiries }, before.Versions);
+                expiries = shared.UsesRulesV3 ? ExpiredWrites.AfterWrite(expiries, versions, before) : expiries;
+                SharedRows.Store(rows, recordKey, new SharedRecord(key, versions) { Expiries = expiries }, before.Versions);
             }
         }
 
@@ -85,24 +85,24 @@ internal static class RowExpiry
                 {
                     RenewRecord(rows, shared, key.ToArray(), expiry);
                 }
-                else if (shared.Find(name) is { } table && SharedRows.KeyOf(name, key.Span) is var place
-                    && !RenewRecord(rows, shared, place, expiry))
+                else if (shared.Find(name) is { } table && SharedRows.KeyOf(name, key.Span) is var recordKey
+                    && !RenewRecord(rows, shared, recordKey, expiry))
                 {
                     // The row is older than the sharing, or its lease was kept alive outside the log.
                     var record = SharedRows.Of(
-                        key, rows.Find(SystemTables.Versions, place)?.Value, default(ReadOnlyMemory<byte>),
+                        key, rows.Find(SystemTables.Versions, recordKey)?.Value, default(ReadOnlyMemory<byte>),
                         table.BaseOrigin);
                     var expiries = Expiries.None.With(MergedWrites.StampOf(record.Versions), expiry);
-                    SharedRows.Store(rows, place, record with { Expiries = expiries }, record.Versions);
+                    SharedRows.Store(rows, recordKey, record with { Expiries = expiries }, record.Versions);
                 }
             }
         }
     }
 
     /// <returns>False when there is no record that has expiries.</returns>
-    private static bool RenewRecord(Overlay rows, SharedTables shared, byte[] place, Expiry expiry)
+    private static bool RenewRecord(Overlay rows, SharedTables shared, byte[] recordKey, Expiry expiry)
     {
-        if (rows.Find(SystemTables.Versions, place) is not { } stored
+        if (rows.Find(SystemTables.Versions, recordKey) is not { } stored
             || SharedRecord.ExpiriesOf(stored.Value.Span) is not { IsEmpty: false } known)
         {
             return false;
@@ -115,14 +115,14 @@ internal static class RowExpiry
 
         // A write that has expired here keeps the deadline at which it did, or it could not be revived.
         var record = SharedRecord.Read(stored.Value);
-        var renewed = known.RenewedTo(expiry, shared.HasThirdRules ? ExpiredWrites.Of(record) : null);
+        var renewed = known.RenewedTo(expiry, shared.UsesRulesV3 ? ExpiredWrites.Of(record) : null);
         if (!renewed.IsSame(known))
         {
             record = record with { Expiries = renewed };
 
             // The agreeing versions were already sent with the revision that found them.
             SharedRows.Store(
-                rows, place, stored.Revision == rows.Revision ? record : record with { Agreed = [] }, record.Versions);
+                rows, recordKey, stored.Revision == rows.Revision ? record : record with { Agreed = [] }, record.Versions);
         }
 
         return true;
@@ -131,8 +131,8 @@ internal static class RowExpiry
     private static void EndNewest(Overlay rows, SharedTables shared, SharedTable table, OverlayRow row)
     {
         var key = row.Id.Key;
-var place = SharedRows.KeyOf(table.Name, row.Id.Key);
-        var stored = rows.Find(SystemTables.Versions, place);
+var recordKey = SharedRows.KeyOf(table.Name, row.Id.Key);
+        var stored = rows.Find(SystemTables.Versions, recordKey);
         var before = stored is null
             ? SharedRows.Of(key, null, rows.ValueBefore(row), table.BaseOrigin)
             : SharedRecord.Read(stored.Value);
@@ -159,13 +159,13 @@ var expiries = before.Expiries;
             expiries = expiries.With(versions.Newest.Stamp, Expiry.Final);
         }
 
-        var left = expiries.For(versions);
-        left = shared.HasThirdRules ? ExpiredWrites.AfterEnd(left, before) : left;
-        SharedRows.Store(rows, place, new SharedRecord(key, versions) { Expiries = left }, before.Versions);
+        var remaining = expiries.For(versions);
+        remaining = shared.UsesRulesV3 ? ExpiredWrites.AfterEnd(remaining, before) : remaining;
+        SharedRows.Store(rows, recordKey, new SharedRecord(key, versions) { Expiries = remaining }, before.Versions);
         if (versions.Newest is { IsDelete: false } next)
         {
             rows.Put(table.Name, key, SystemTables.ContentType, next.Content.ToArray(),
-                ExpiryLeases.At(rows, expiries.OfRow(versions), 0));
+                ExpiryLeases.FindOrCreate(rows, expiries.OfRow(versions), 0));
         }
     }
 
@@ -173,22 +173,22 @@ var expiries = before.Expiries;
     /// Expires an older concurrent version. The record of an open conflict is on the lease of the first of them to
     /// expire.
     /// </summary>
-    private static void EndBeside(Overlay rows, SharedTables shared, byte[] place)
+    private static void EndOlderVersion(Overlay rows, SharedTables shared, byte[] recordKey)
     {
-        if (shared.Find(Encoding.UTF8.GetString(place, 0, Array.IndexOf(place, (byte)0))) is not { } table
-            || rows.Find(SystemTables.Versions, place) is not { } stored)
+        if (shared.Find(Encoding.UTF8.GetString(recordKey, 0, Array.IndexOf(recordKey, (byte)0))) is not { } table
+            || rows.Find(SystemTables.Versions, recordKey) is not { } stored)
         {
             return;
         }
 
         var before = SharedRecord.Read(stored.Value);
-        var due = before.FirstExpiryBeside();
-        var left = RowVersions.Of(
+        var due = before.FirstExpiryOfOlderVersions();
+        var remaining = RowVersions.Of(
             before.Versions.Seen,
             before.Versions.Versions.Where((one, at) => at == 0 || before.Expiries.Of(one.Stamp) != due));
-        var expiries = before.Expiries.For(left);
-        expiries = shared.HasThirdRules ? ExpiredWrites.AfterEnd(expiries, before) : expiries;
-        SharedRows.Store(rows, place, before with { Versions = left, Expiries = expiries }, before.Versions);
+        var expiries = before.Expiries.For(remaining);
+        expiries = shared.UsesRulesV3 ? ExpiredWrites.AfterEnd(expiries, before) : expiries;
+        SharedRows.Store(rows, recordKey, before with { Versions = remaining, Expiries = expiries }, before.Versions);
         if (rows.Find(table.Name, before.Key.Span) is { } row)
         {
             // If-Match must notice that the versions have changed.

@@ -16,20 +16,20 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     /// <param name="lost">The version.</param>
     /// <param name="winners">The writes that it lost to; null when they are unknown.</param>
     /// <param name="copiedFrom">The id of the site from whose table copy it comes; 0 for none.</param>
-    public void Keep(RowVersion lost, Seen? winners = null, ulong copiedFrom = 0)
+    public void Keep(RowVersion lost, VersionVector? winners = null, ulong copiedFrom = 0)
     {
-        (winners, copiedFrom) = shared.HasSecondRules ? (winners, copiedFrom) : (null, 0UL);
+        (winners, copiedFrom) = shared.UsesRulesV2 ? (winners, copiedFrom) : (null, 0UL);
         if (SharedRows.KeepLost(rows, table.Name, key, lost, winners, copiedFrom))
         {
             shared.Conflicts.Add(table.Rule, 1);
         }
         else if (winners is not null
-            && rows.Find(SystemTables.Conflicts, PlaceOf(lost.Stamp)) is { } row
+            && rows.Find(SystemTables.Conflicts, KeyOf(lost.Stamp)) is { } row
             && ConflictRecord.Read(row.Value) is var kept
             && ConflictRecord.MoreWinners(kept, winners) is { } more)
         {
             var record = ConflictRecord.Lost(key, kept.Versions.Newest!, rows.Time, more);
-            rows.Put(SystemTables.Conflicts, PlaceOf(lost.Stamp), SystemTables.ContentType, record);
+            rows.Put(SystemTables.Conflicts, KeyOf(lost.Stamp), SystemTables.ContentType, record);
         }
     }
 
@@ -38,29 +38,29 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     /// version that was dropped here does not return. For a merged row, the site that wrote the version is always
     /// believed, because here a later loss may have represented it.
     /// </summary>
-    /// <param name="told">The version.</param>
+    /// <param name="received">The version.</param>
     /// <param name="sender">The id of the site that sent it.</param>
-    public void Follow(SharedRecord told, ulong sender)
+    public void KeepFromRemote(SharedRecord received, ulong sender)
     {
-        var lost = told.Versions.Newest!;
+        var lost = received.Versions.Newest!;
         var stored = rows.Find(SystemTables.Versions, SharedRows.KeyOf(table.Name, key.Span));
         var mine = SharedRows.Of(key, stored?.Value, rows.Find(table.Name, key.Span)?.Value, table.BaseOrigin);
-        var winners = ConflictRecord.WinnersOf(told);
+        var winners = ConflictRecord.WinnersOf(received);
         // A forgotten tombstone can still lose to a write of a restored site.
         var forgotten = table.Forgotten(rows);
-        var isDone = mine.Versions.Newest is null
+        var isSuperseded = mine.Versions.Newest is null
             ? forgotten.Has(lost.Stamp) && forgotten.Covers(winners)
             : IsPast(mine, lost.Stamp);
         if ((IsWrittenBy(lost, sender) && table.Columns is not null)
-            || rows.Look(SystemTables.Conflicts, PlaceOf(lost.Stamp)).Exists
-            || !isDone)
+            || rows.GetMetadata(SystemTables.Conflicts, KeyOf(lost.Stamp)).Exists
+            || !isSuperseded)
         {
             Keep(lost, winners);
         }
     }
 
     private bool IsWrittenBy(RowVersion version, ulong site) =>
-        shared.HasSecondRules ? SiteNames.AreOfOneSite(version.Stamp.Origin, site) : version.Stamp.Origin == site;
+        shared.UsesRulesV2 ? SiteNames.AreOfOneSite(version.Stamp.Origin, site) : version.Stamp.Origin == site;
 
     /// <summary>
     /// Drops the lost versions that the writer of <paramref name="theirs"/> replaced before it knew that they lost.
@@ -86,17 +86,17 @@ var winners = ConflictRecord.WinnersOf(kept).Origins;
     }
 
     /// <summary>Drops a lost version that its writer's site had replaced.</summary>
-    public void Drop(Stamp stamp) => rows.Delete(SystemTables.Conflicts, PlaceOf(stamp));
+    public void Drop(Stamp stamp) => rows.Delete(SystemTables.Conflicts, KeyOf(stamp));
 
     /// <summary>Whether a row has seen a write, and no longer has anything of it.</summary>
     /// <remarks>An expired version yields without being stored as lost, so its site has not moved past it.</remarks>
     private bool IsPast(SharedRecord row, Stamp write) => row.Versions.Seen.Has(write)
         && (row.Versions.Merged is { } merged
-            ? !ColumnConflicts.Shows(merged, write)
+            ? !ColumnConflicts.HasValueFrom(merged, write)
             : row.Versions.Versions.All(one => one.Stamp != write)
-                && !(shared.HasThirdRules && ExpiredWrites.Of(row).Contains(write)));
+                && !(shared.UsesRulesV3 && ExpiredWrites.Of(row).Contains(write)));
 
-    private byte[] PlaceOf(Stamp stamp) => SharedRows.LostKey(table.Name, key.Span, stamp);
+    private byte[] KeyOf(Stamp stamp) => SharedRows.LostKey(table.Name, key.Span, stamp);
 
     /// <summary>
     /// The lost versions that an incoming write may have replaced: the last write of each origin, as known here or to
@@ -108,21 +108,21 @@ var winners = ConflictRecord.WinnersOf(kept).Origins;
         var earlier = theirs.Seen.Origins.Where(one => mine.Seen.Has(Stamp.At(one.Number + 1, one.Origin)));
         foreach (var (origin, time) in mine.Seen.Origins.Concat(earlier))
         {
-            kept.Add(rows.Find(SystemTables.Conflicts, PlaceOf(Stamp.At(time, origin))));
+            kept.Add(rows.Find(SystemTables.Conflicts, KeyOf(Stamp.At(time, origin))));
         }
 
-        var own = key;
+        var rowKey = key;
         if (table.Columns is not null)
         {
             // Writes of other columns may have happened since.
             var losses = KeyRange.Prefix((byte[])[.. SharedRows.KeyOf(table.Name, key.Span), 0]);
-            kept.Add(rows.Walk(SystemTables.Conflicts, losses, descending: true).FirstOrDefault());
+            kept.Add(rows.Scan(SystemTables.Conflicts, losses, descending: true).FirstOrDefault());
         }
 
         return
         [
             .. kept.OfType<Row>().Select(static row => ConflictRecord.Read(row.Value))
-                .Where(record => record.Versions.Newest is not null && record.Key.Span.SequenceEqual(own.Span)),
+                .Where(record => record.Versions.Newest is not null && record.Key.Span.SequenceEqual(rowKey.Span)),
         ];
     }
 }

@@ -30,7 +30,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             return false;
         }
 
-        if (theirs.IsWrite && shared.RefuseElsewhere(found, theirs.Key.Span) is { } elsewhere)
+        if (theirs.IsResolution && shared.RejectUnlessHome(found, theirs.Key.Span) is { } elsewhere)
         {
             rows.Fail(FailureKind.NotHome, elsewhere);
             return false;
@@ -41,10 +41,10 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
 
     private bool Run(SharedRecord theirs, ulong sender)
     {
-        var place = SharedRows.KeyOf(table.Name, key.Span);
+        var recordKey = SharedRows.KeyOf(table.Name, key.Span);
         var row = rows.Find(table.Name, key.Span);
-        var stored = SharedRows.Of(key, rows.Find(SystemTables.Versions, place)?.Value, row?.Value, table.BaseOrigin);
-        if (shared.HasThirdRules && !theirs.IsWrite && stored.AwaitsItsWrites(theirs))
+        var stored = SharedRows.Of(key, rows.Find(SystemTables.Versions, recordKey)?.Value, row?.Value, table.BaseOrigin);
+        if (shared.UsesRulesV3 && !theirs.IsResolution && stored.MustDelayRevival(theirs))
         {
             return false;
         }
@@ -52,90 +52,90 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         var known = ExpiriesOf(stored, row?.Lease ?? 0);
         var mine = stored.Versions;
 var expiries = known.With(theirs.Expiries);
-        if (shared.HasSecondRules && table.Rule == ConflictRule.Newest && !theirs.IsWrite
+        if (shared.UsesRulesV2 && table.Rule == ConflictRule.Newest && !theirs.IsResolution
             && !theirs.Versions.Seen.Covers(mine.Seen))
         {
             Losses.DropReplaced(mine, theirs);
         }
 
-        RowVersions both;
-        if (theirs.IsWrite)
+        RowVersions result;
+        if (theirs.IsResolution)
         {
-            both = Resolve(mine, theirs.Versions);
+            result = Resolve(mine, theirs.Versions);
         }
         else if (table.Columns is { } columns)
         {
-            both = MergeColumns(stored, theirs, columns, expiries);
+            result = MergeColumns(stored, theirs, columns, expiries);
         }
         else if (mine.Newest is null)
         {
-            both = MergeWithForgotten(theirs.Versions);
+            result = MergeWithForgotten(theirs.Versions);
         }
         else
         {
-            both = MergeVersions(stored, theirs, ref expiries);
+            result = MergeVersions(stored, theirs, ref expiries);
         }
 
-        if (shared.HasSecondRules && theirs.IsWrite && theirs.Versions.Newest is { IsDelete: false } written)
+        if (shared.UsesRulesV2 && theirs.IsResolution && theirs.Versions.Newest is { IsDelete: false } written)
         {
-            expiries = expiries.With(MergedWrites.StampOf(both), known.OfResolution(mine, written.Content));
+            expiries = expiries.With(MergedWrites.StampOf(result), known.OfResolution(mine, written.Content));
         }
 
 #if CHAOS
-        if (Mutant.Is(SiteMutants.TiesByArrival) && !table.Rule.KeepsAll() && both.Versions is [var one, var other] && one.Stamp.Time == other.Stamp.Time)
+        if (Mutant.Is(SiteMutants.TiesByArrival) && !table.Rule.KeepsConcurrentVersions() && result.Versions is [var one, var other] && one.Stamp.Time == other.Stamp.Time)
         {
             Losses.Keep(theirs.Versions.Newest!);
-            both = RowVersions.Of(both.Seen, mine.Versions);
+            result = RowVersions.Of(result.Seen, mine.Versions);
         }
 
-        if (Mutant.Is(SiteMutants.ForwardAsOwn) && both is { Merged: null, Versions: [var only] } && !both.IsSame(mine))
+        if (Mutant.Is(SiteMutants.ForwardAsOwn) && result is { Merged: null, Versions: [var only] } && !result.IsSame(mine))
         {
-            both = RowVersions.Of(both.Seen, [only with { Stamp = Stamp.At(SharedRows.LatestIn(both.Seen) + 1, shared.Origin) }]);
+            result = RowVersions.Of(result.Seen, [only with { Stamp = Stamp.At(SharedRows.LatestIn(result.Seen) + 1, shared.Origin) }]);
         }
 #endif
-        (both, var agreed) = both.Versions.Length > 1 && !both.IsSame(mine) ? Decide(mine, both, expiries) : (both, []);
-        expiries = expiries.For(both);
-        var present = row?.Lease ?? 0;
-        var held = ExpiryLeases.HeldHere(rows, shared, present);
-        var keepsLease = present != 0 && both.Newest is { IsDelete: false }
-            && StaysOnLease(mine, both, known.OfRow(mine), expiries.OfRow(both), held);
+        (result, var agreed) = result.Versions.Length > 1 && !result.IsSame(mine) ? ApplyConflictRule(mine, result, expiries) : (result, []);
+        expiries = expiries.For(result);
+        var currentLease = row?.Lease ?? 0;
+        var clientLease = ExpiryLeases.OfLocalClientLease(rows, shared, currentLease);
+        var keepsLease = currentLease != 0 && result.Newest is { IsDelete: false }
+            && StaysOnLease(mine, result, known.OfRow(mine), expiries.OfRow(result), clientLease);
         if (keepsLease)
         {
-            expiries = expiries.WithRow(both, held);
+            expiries = expiries.WithRow(result, clientLease);
         }
 
-        if (shared.HasThirdRules && !theirs.IsWrite)
+        if (shared.UsesRulesV3 && !theirs.IsResolution)
         {
             // A keep-alive also applies to concurrent patches.
-            expiries = both.Merged is null ? expiries : expiries.AlignedByLease();
-            expiries = ExpiredWrites.AfterMerge(expiries, both, stored, theirs);
+            expiries = result.Merged is null ? expiries : expiries.AlignedByLease();
+            expiries = ExpiredWrites.AfterMerge(expiries, result, stored, theirs);
         }
-        else if (shared.HasThirdRules && !expiries.IsEmpty)
+        else if (shared.UsesRulesV3 && !expiries.IsEmpty)
         {
-            expiries = ExpiredWrites.AfterWrite(expiries, both, stored);
+            expiries = ExpiredWrites.AfterWrite(expiries, result, stored);
         }
 
-        if (both.Newest is not { } newest || (both.IsSame(mine) && expiries.IsSame(stored.Expiries)))
+        if (result.Newest is not { } newest || (result.IsSame(mine) && expiries.IsSame(stored.Expiries)))
         {
             return false;
         }
 
-        var isTheirs = both.IsSame(theirs.Versions) && expiries.IsSame(theirs.Expiries);
-        var record = new SharedRecord(key, both)
+        var isTheirs = result.IsSame(theirs.Versions) && expiries.IsSame(theirs.Expiries);
+        var record = new SharedRecord(key, result)
         {
             Sender = isTheirs ? sender : 0,
             Expiries = expiries,
             Agreed = agreed,
         };
-        SharedRows.Store(rows, place, record, mine);
+        SharedRows.Store(rows, recordKey, record, mine);
         if (newest.IsDelete)
         {
             rows.Delete(table.Name, key.Span);
             return true;
         }
 
-        var lease = keepsLease ? present : ExpiryLeases.At(rows, expiries.OfRow(both), present);
-        if (lease != present || !both.Versions.SequenceEqual(mine.Versions))
+        var lease = keepsLease ? currentLease : ExpiryLeases.FindOrCreate(rows, expiries.OfRow(result), currentLease);
+        if (lease != currentLease || !result.Versions.SequenceEqual(mine.Versions))
         {
             // A new concurrent version gives the row a new revision too, because If-Match must notice it. The content
             // is copied, because a slice would keep all other versions in memory until the transaction ends.
@@ -147,25 +147,25 @@ var expiries = known.With(theirs.Expiries);
 
     /// <summary>Whether the row stays on a lease that a client has created here.</summary>
     /// <param name="mine">The row before the merge.</param>
-    /// <param name="both">The merged row.</param>
+    /// <param name="result">The merged row.</param>
     /// <param name="before">The expiry before the merge.</param>
     /// <param name="after">The expiry of the merged row.</param>
-    /// <param name="held">The expiry that names the row's client lease; never if it has none.</param>
-    private bool StaysOnLease(RowVersions mine, RowVersions both, Expiry before, Expiry after, Expiry held)
+    /// <param name="clientLease">The expiry that names the row's client lease; never if it has none.</param>
+    private bool StaysOnLease(RowVersions mine, RowVersions result, Expiry before, Expiry after, Expiry clientLease)
     {
-        if (held.IsNever)
+        if (clientLease.IsNever)
         {
-            return before.IsNever && after.IsNever && IsStillTheRow(mine, both);
+            return before.IsNever && after.IsNever && IsStillTheRow(mine, result);
         }
 
-        return after == held || (!after.IsTimed && IsStillTheRow(mine, both));
+        return after == clientLease || (!after.IsTimed && IsStillTheRow(mine, result));
     }
 
     /// <summary>Whether the end of the row's lease would remove nothing that another site has merged in.</summary>
-    private bool IsStillTheRow(RowVersions mine, RowVersions both)
+    private bool IsStillTheRow(RowVersions mine, RowVersions result)
     {
-        var isSameWrite = both.Newest!.Stamp == mine.Newest?.Stamp;
-        if (!shared.HasSecondRules || mine.Newest is null)
+        var isSameWrite = result.Newest!.Stamp == mine.Newest?.Stamp;
+        if (!shared.UsesRulesV2 || mine.Newest is null)
         {
             return isSameWrite;
         }
@@ -173,18 +173,18 @@ var expiries = known.With(theirs.Expiries);
         // When a sharing ends, the other sites keep their rows, without the lease. If they continued sharing, their row
         // still has this site's stamp.
         var isOld = SharedRows.IsBeforeSharing(mine.Newest.Stamp);
-var own = shared.Origin;
+var localOrigin = shared.Origin;
         bool IsCopy(Stamp write) =>
-            SharedRows.IsBeforeSharing(write) || (isOld && SiteNames.AreOfOneSite(write.Origin, own));
-        if (both.Merged is not { } merged)
+            SharedRows.IsBeforeSharing(write) || (isOld && SiteNames.AreOfOneSite(write.Origin, localOrigin));
+        if (result.Merged is not { } merged)
         {
             return isSameWrite
-                || (IsCopy(both.Newest.Stamp) && both.Newest.Content.Span.SequenceEqual(mine.Newest.Content.Span));
+                || (IsCopy(result.Newest.Stamp) && result.Newest.Content.Span.SequenceEqual(mine.Newest.Content.Span));
         }
 
         var before = SharedRows.InColumns(mine, table.Columns!);
         return (isSameWrite && merged.Writes.Length == 1)
-            || (merged.Writes.Except(before.Writes).All(IsCopy) && merged.IsSameBesideSums(before));
+            || (merged.Writes.Except(before.Writes).All(IsCopy) && merged.IsSameExceptSums(before));
     }
 
     /// <summary>
@@ -194,14 +194,14 @@ var own = shared.Origin;
     /// </summary>
     private RowVersions MergeVersions(SharedRecord mine, SharedRecord theirs, ref Expiries expiries)
     {
-        var both = mine.MergeVersions(theirs, revives: shared.HasThirdRules);
-        if (both.Newest is not null || !shared.HasSecondRules)
+        var result = mine.MergeVersions(theirs, revives: shared.UsesRulesV3);
+        if (result.Newest is not null || !shared.UsesRulesV2)
         {
-            return both;
+            return result;
         }
 
-        var all = RowVersions.Of(both.Seen, [.. mine.Versions.Versions, .. theirs.Versions.Versions]);
-        if (!table.Rule.KeepsAll())
+        var all = RowVersions.Of(result.Seen, [.. mine.Versions.Versions, .. theirs.Versions.Versions]);
+        if (!table.Rule.KeepsConcurrentVersions())
         {
             // No other rule drops a version that expires, so the table's rule decides.
             return all;
@@ -209,7 +209,7 @@ var own = shared.Origin;
 
         if (expiries.KeptAlive(all) is { } kept)
         {
-            return RowVersions.Of(both.Seen, [kept]);
+            return RowVersions.Of(result.Seen, [kept]);
         }
 
         var newest = all.Newest!;
@@ -218,7 +218,7 @@ var own = shared.Origin;
             expiries = expiries.With(newest.Stamp, Expiry.Final);
         }
 
-        return RowVersions.Of(both.Seen, [new RowVersion(newest.Stamp, IsDelete: true, default)]);
+        return RowVersions.Of(result.Seen, [new RowVersion(newest.Stamp, IsDelete: true, default)]);
     }
 
     private RowVersions Resolve(RowVersions mine, RowVersions write)
@@ -238,7 +238,7 @@ var own = shared.Origin;
     /// </summary>
     private Expiries ExpiriesOf(SharedRecord stored, long lease)
     {
-        if (!shared.HasSecondRules || stored.Versions.Newest is not { } newest
+        if (!shared.UsesRulesV2 || stored.Versions.Newest is not { } newest
             || !stored.Expiries.OfRow(stored.Versions).IsNever)
         {
             return stored.Expiries;
@@ -246,7 +246,7 @@ var own = shared.Origin;
 
         return stored.Expiries
             .With(newest.Stamp, ExpiryLeases.ExpiryOf(rows, lease))
-            .WithRow(stored.Versions, ExpiryLeases.HeldHere(rows, shared, lease));
+            .WithRow(stored.Versions, ExpiryLeases.OfLocalClientLease(rows, shared, lease));
     }
 
     /// <summary>
@@ -260,7 +260,7 @@ var own = shared.Origin;
         {
             // A restored site writes under a new origin, and may then pass on old versions of this row. The record
             // must have seen those, or they would come back. Other writers have caught up, and cost no echo this way.
-            var mayBeRestored = shared.HasThirdRules
+            var mayBeRestored = shared.UsesRulesV3
                 && theirs.Versions.Any(version => forgotten.Origins.All(one => one.Origin != version.Stamp.Origin));
             return mayBeRestored ? RowVersions.Of(theirs.Seen.With(forgotten), theirs.Versions) : theirs;
         }
@@ -273,29 +273,29 @@ var own = shared.Origin;
 
         // The new record represents the forgotten one. With a smaller version vector, later versions of the row would
         // return, and its delete would look like a writer who replaced a lost version without knowing of the winner.
-        var seen = shared.HasSecondRules ? theirs.Seen.With(forgotten) : theirs.Seen;
-        var left = RowVersions.Of(seen, theirs.Versions.Where(version => !forgotten.Has(version.Stamp)));
+        var seen = shared.UsesRulesV2 ? theirs.Seen.With(forgotten) : theirs.Seen;
+        var remaining = RowVersions.Of(seen, theirs.Versions.Where(version => !forgotten.Has(version.Stamp)));
         var stamp = Stamp.At(SharedRows.LatestIn(seen) + 1, shared.OriginIn(table));
-        return left.Newest is not null || removed.Count == 0
-            ? left
+        return remaining.Newest is not null || removed.Count == 0
+            ? remaining
             : RowVersions.Of(seen, [new RowVersion(stamp, IsDelete: true, default)]);
     }
 
     private RowVersions MergeColumns(
-        SharedRecord stored, SharedRecord told, IReadOnlyDictionary<string, ColumnRule> columns, Expiries expiries)
+        SharedRecord stored, SharedRecord received, IReadOnlyDictionary<string, ColumnRule> columns, Expiries expiries)
     {
-        var mine = shared.HasThirdRules ? ExpiredWrites.Revive(stored, told) : stored.Versions;
-        var theirs = shared.HasThirdRules ? ExpiredWrites.Revive(told, stored) : told.Versions;
+        var mine = shared.UsesRulesV3 ? ExpiredWrites.Revive(stored, received) : stored.Versions;
+        var theirs = shared.UsesRulesV3 ? ExpiredWrites.Revive(received, stored) : received.Versions;
         var here = SharedRows.InColumns(mine, columns);
 var there = SharedRows.InColumns(theirs, columns);
         if (!here.Seen.Covers(there.Seen) && !there.Seen.Covers(here.Seen))
         {
             var lostHere = LostBy(here, there, expiries);
 var lostThere = LostBy(there, here, expiries);
-            if (shared.HasSecondRules)
+            if (shared.UsesRulesV2)
             {
                 Losses.DropReplaced(
-                    mine, told with { Versions = theirs },
+                    mine, received with { Versions = theirs },
                     kept => lostThere.Exists(one => one.Lost.Origin == kept.Origin && one.Lost > kept));
             }
 
@@ -304,7 +304,7 @@ var lostThere = LostBy(there, here, expiries);
             {
                 foreach (var (stamp, winner) in losses)
                 {
-                    Losses.Keep(row.Version with { Stamp = stamp }, Seen.Nothing.With(winner).Without(stamp.Origin));
+                    Losses.Keep(row.Version with { Stamp = stamp }, VersionVector.Empty.With(winner).Without(stamp.Origin));
                 }
             }
         }
@@ -314,7 +314,7 @@ var lostThere = LostBy(there, here, expiries);
 
     private List<(Stamp Lost, Stamp Winner)> LostBy(MergedRow one, MergedRow other, Expiries expiries)
     {
-        if (!one.IsThere && !expiries.Of(one.Last).IsNever)
+        if (!one.Exists && !expiries.Of(one.Last).IsNever)
         {
             // An expiry that loses to a write is no lost version.
             return [];
@@ -322,7 +322,7 @@ var lostThere = LostBy(there, here, expiries);
 
         // A lost version holds the complete row, so the latest of each origin represents its earlier ones.
         var losses = ColumnConflicts.LostBy(one, other);
-        return shared.HasSecondRules
+        return shared.UsesRulesV2
             ? [.. losses.OrderByDescending(static loss => loss.Lost).DistinctBy(static loss => loss.Lost.Origin)]
             : [.. losses];
     }
@@ -332,37 +332,37 @@ var lostThere = LostBy(there, here, expiries);
     /// conflict.
     /// </summary>
     /// <returns>The row, and its <see cref="SharedRecord.Agreed"/>.</returns>
-    private (RowVersions Row, ImmutableArray<Stamp> Agreed) Decide(
-        RowVersions before, RowVersions both, Expiries expiries)
+    private (RowVersions Row, ImmutableArray<Stamp> Agreed) ApplyConflictRule(
+        RowVersions before, RowVersions result, Expiries expiries)
     {
-        var different = both.Versions.Where((version, at) => !both.Versions.Take(at).Any(newer =>
+        var different = result.Versions.Where((version, at) => !result.Versions.Take(at).Any(newer =>
             newer.IsDelete == version.IsDelete
             && newer.Content.Span.SequenceEqual(version.Content.Span)
             && expiries.Outlasts(newer.Stamp, version.Stamp))).ToList();
-        if (table.Rule.KeepsAll())
+        if (table.Rule.KeepsConcurrentVersions())
         {
-            var standing = different.FindAll(version => !expiries.HasEnded(version));
-            shared.Conflicts.Add(table.Rule, Math.Max(0, standing.Count - Math.Max(1, before.Versions.Length)));
-            return (RowVersions.Of(both.Seen, standing.Count > 0 ? standing : [different[0]]), []);
+            var live = different.FindAll(version => !expiries.HasEnded(version));
+            shared.Conflicts.Add(table.Rule, Math.Max(0, live.Count - Math.Max(1, before.Versions.Length)));
+            return (RowVersions.Of(result.Seen, live.Count > 0 ? live : [different[0]]), []);
         }
 
         // A version wins by its stamp even if it has expired, so the result does not depend on when the sites connect.
         foreach (var lost in different.Skip(1).Where(version => !expiries.HasEnded(version)))
         {
-            Losses.Keep(lost, Seen.Nothing.With(different[0].Stamp));
+            Losses.Keep(lost, VersionVector.Empty.With(different[0].Stamp));
         }
 
-        var agreed = both.Versions.Select(static one => one.Stamp).Except(different.Select(static one => one.Stamp));
-        return (RowVersions.Of(both.Seen, [different[0]]), shared.HasSecondRules ? [.. agreed] : []);
+        var agreed = result.Versions.Select(static one => one.Stamp).Except(different.Select(static one => one.Stamp));
+        return (RowVersions.Of(result.Seen, [different[0]]), shared.UsesRulesV2 ? [.. agreed] : []);
     }
 
     /// <summary>Forgets a tombstone that all sites have, unless the row was written since.</summary>
     public void Forget(RowVersions tombstone)
     {
-        var place = SharedRows.KeyOf(table.Name, key.Span);
-        if (rows.Find(SystemTables.Versions, place) is { } stored && SharedRecord.Read(stored.Value) is { IsTombstone: true } record && record.Versions.IsSame(tombstone))
+        var recordKey = SharedRows.KeyOf(table.Name, key.Span);
+        if (rows.Find(SystemTables.Versions, recordKey) is { } stored && SharedRecord.Read(stored.Value) is { IsTombstone: true } record && record.Versions.IsSame(tombstone))
         {
-            rows.Delete(SystemTables.Versions, place);
+            rows.Delete(SystemTables.Versions, recordKey);
 #if CHAOS
             tombstone = Mutant.Is(SiteMutants.ForgetDeletesEarly) ? RowVersions.None : tombstone;
 #endif

@@ -10,7 +10,7 @@ namespace RaftCluster.StateMachine.Sites;
 /// <see cref="SystemTables.Versions"/>, and sent to the other sites. All numbers are little-endian.
 /// <code>
 /// record   = format:u8 (1; 2 with a sender; 3 with expiries too; 4 with all three), [sender:u64], [expiries],
-///            [agreed], key length:u16, key, versions (to the end, see <see cref="CopyRecord"/>)
+///            [agreed], key length:u16, key, versions (to the end, see <see cref="ReplicaRecord"/>)
 /// expiries = count:u16, (time:i64, origin:u64, deadline:i64, ttl:i64, shared id:i64) × count
 /// agreed   = count:u16, (time:i64, origin:u64) × count
 /// </code>
@@ -101,18 +101,18 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
         }
 
         writer.ShortBytes(Key.Span, FieldLimits.MaximumKeyLength, "a key is within its limits");
-        writer.Bytes(CopyRecord.Encode(Versions));
+        writer.Bytes(ReplicaRecord.Encode(Versions));
         return writer.End();
     }
 
     /// <summary>Whether it is a client's write that names the versions it replaces, and has no stamp yet.</summary>
-    public bool IsWrite => Versions.Newest is { Stamp.Origin: Unstamped };
+    public bool IsResolution => Versions.Newest is { Stamp.Origin: Unstamped };
 
     /// <summary>Builds a write that replaces exactly the versions that its client has read.</summary>
     /// <param name="key">The row's key.</param>
     /// <param name="seen">The version vector that the client has read.</param>
     /// <param name="value">The new value; null to delete the row.</param>
-    public static SharedRecord Resolve(ReadOnlyMemory<byte> key, Seen seen, ReadOnlyMemory<byte>? value) =>
+    public static SharedRecord Resolve(ReadOnlyMemory<byte> key, VersionVector seen, ReadOnlyMemory<byte>? value) =>
         new(key, RowVersions.Of(seen, [new RowVersion(Stamp.At(1, Unstamped), value is null, value ?? default)]));
 
     /// <summary>Writes it in the stored form.</summary>
@@ -136,7 +136,7 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
         }
 
         var key = reader.Slice(reader.U16("key length"), "key").ToArray();
-        var versions = CopyRecord.Read(record[reader.Offset..]);
+        var versions = ReplicaRecord.Read(record[reader.Offset..]);
         return new SharedRecord(key, versions) { Expiries = expiries, Agreed = agreed };
     }
 
@@ -151,7 +151,7 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     /// deadline. The row must not be revived yet, because a write over it would replace those writes unread. The other
     /// site sends the row again once it has them.
     /// </summary>
-    public bool AwaitsItsWrites(SharedRecord other)
+    public bool MustDelayRevival(SharedRecord other)
     {
         if (Expiries.IsEmpty || HasValue || !other.HasValue || !Versions.Seen.Covers(other.Versions.Seen))
         {
@@ -176,7 +176,7 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
         : this;
 
     /// <summary>The earliest expiry among the concurrent versions other than the newest.</summary>
-    internal Expiry FirstExpiryBeside() => Expiries.IsEmpty
+    internal Expiry FirstExpiryOfOlderVersions() => Expiries.IsEmpty
         ? default
         : Versions.Versions.Skip(1).Select(one => Expiries.Of(one.Stamp)).Where(static one => !one.IsNever)
             .DefaultIfEmpty().MinBy(static one => one.Deadline);

@@ -15,20 +15,20 @@ namespace RaftCluster.StateMachine.Sites;
 public static class SharedRows
 {
     /// <summary>The key of this cluster's own row in <c>$sites</c>. It is no valid site name.</summary>
-    internal static ReadOnlySpan<byte> Own => "$own"u8;
+    internal static ReadOnlySpan<byte> LocalSiteKey => "$own"u8;
 
     /// <summary>Rows from before the sharing have this time, so that any later write wins.</summary>
     private const long BeforeSharing = 1;
 
     /// <summary>A row key is used verbatim up to this length. A longer one is cut, and its hash is appended.</summary>
-    private const int LongestPlain = 800;
+    private const int MaxVerbatimKeyLength = 800;
 
     /// <summary>The length of the stamp that follows a record key: a NUL, the time, a hyphen and the origin.</summary>
     private const int StampLength = 1 + 19 + 1 + 16;
 
     /// <summary>The key of a row's record. The records of one table are adjacent, in the order of its keys.</summary>
     public static byte[] KeyOf(string table, ReadOnlySpan<byte> key) =>
-        [.. Encoding.UTF8.GetBytes(table), 0, .. key.Length <= LongestPlain ? key : [.. key[..LongestPlain], .. SHA256.HashData(key)]];
+        [.. Encoding.UTF8.GetBytes(table), 0, .. key.Length <= MaxVerbatimKeyLength ? key : [.. key[..MaxVerbatimKeyLength], .. SHA256.HashData(key)]];
 
     /// <summary>The range of the record keys of a table.</summary>
     public static KeyRange KeysOf(string table) => KeyRange.Prefix(KeyOf(table, [])) with { Start = KeyOf(table, [0]) };
@@ -42,29 +42,29 @@ public static class SharedRows
     public static SharedRecord Read(IRowReader rows, string table, ReadOnlyMemory<byte> key, long revision, ulong baseOrigin) => Of(
         key, rows.Get(SystemTables.Versions, KeyOf(table, key.Span), revision)?.Value, rows.Get(table, key.Span, revision)?.Value, baseOrigin);
 
-    /// <summary>Reads <see cref="SharedTables.HasSecondRules"/> from a read view.</summary>
-    public static bool HasSecondRules(IRowReader rows)
+    /// <summary>Reads <see cref="SharedTables.UsesRulesV2"/> from a read view.</summary>
+    public static bool UsesRulesV2(IRowReader rows)
     {
         var shared = new SharedTables();
-        shared.FollowSite(Own, (rows.Get(SystemTables.Sites, Own, rows.Position.Revision)?.Value ?? default).Span);
-        return shared.HasSecondRules;
+        shared.OnSiteChanged(LocalSiteKey, (rows.Get(SystemTables.Sites, LocalSiteKey, rows.Position.Revision)?.Value ?? default).Span);
+        return shared.UsesRulesV2;
     }
 
     /// <summary>The combined version vector of a table's forgotten tombstones, in a read view.</summary>
-    public static Seen Forgotten(IRowReader rows, string table, long revision) =>
-        CopyRecord.Read(rows.Get(SystemTables.Versions, KeyOf(table, []), revision)?.Value ?? default).Seen;
+    public static VersionVector Forgotten(IRowReader rows, string table, long revision) =>
+        ReplicaRecord.Read(rows.Get(SystemTables.Versions, KeyOf(table, []), revision)?.Value ?? default).Seen;
 
     /// <summary>All versions of a row, from its stored record and its value. Each is null when there is none.</summary>
     public static SharedRecord Of(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte>? record, ReadOnlyMemory<byte>? value, ulong baseOrigin) 
 {
-if (record is { } kept)
+if (record is { } stored)
 {
-return SharedRecord.Read(kept).With(value);
+return SharedRecord.Read(stored).With(value);
 }
 
 if (value is { } old)
 {
-return new SharedRecord(key, RowVersions.Of(Seen.Nothing, [new RowVersion(Stamp.At(BeforeSharing, baseOrigin), IsDelete: false, old)]));
+return new SharedRecord(key, RowVersions.Of(VersionVector.Empty, [new RowVersion(Stamp.At(BeforeSharing, baseOrigin), IsDelete: false, old)]));
 }
 
 return new SharedRecord(key, RowVersions.None);
@@ -84,7 +84,7 @@ return new SharedRecord(key, RowVersions.None);
         [.. KeyOf(table, key), 0, .. Encoding.ASCII.GetBytes(string.Create(NumberFormatInfo.InvariantInfo, $"{stamp.Time:d19}-{stamp.Origin:x16}"))];
 
     /// <summary>The time of the latest write that was seen. Sites number their writes by their times.</summary>
-    public static long LatestIn(Seen seen)
+    public static long LatestIn(VersionVector seen)
     {
         var latest = BeforeSharing;
         foreach (var (_, number) in seen.Origins)
@@ -105,25 +105,25 @@ return new SharedRecord(key, RowVersions.None);
     internal static ReadOnlyMemory<byte>? ValueOf(RowVersion version) => version.IsDelete ? (ReadOnlyMemory<byte>?)null : version.Content;
 
     /// <summary>Stores a row's record, and lists the row among the open conflicts while it has several versions.</summary>
-    internal static void Store(Overlay rows, byte[] place, SharedRecord record, RowVersions before)
+    internal static void Store(Overlay rows, byte[] recordKey, SharedRecord record, RowVersions before)
     {
-        rows.Put(SystemTables.Versions, place, null, record.ToStored());
+        rows.Put(SystemTables.Versions, recordKey, null, record.ToStored());
         if (record.Versions.Versions.Length > 1)
         {
-            var lease = ExpiryLeases.At(
-                rows, record.FirstExpiryBeside(), rows.Look(SystemTables.Conflicts, place).Lease);
-            rows.Put(SystemTables.Conflicts, place, SystemTables.ContentType, ConflictRecord.Open(record.Key), lease);
+            var lease = ExpiryLeases.FindOrCreate(
+                rows, record.FirstExpiryOfOlderVersions(), rows.GetMetadata(SystemTables.Conflicts, recordKey).Lease);
+            rows.Put(SystemTables.Conflicts, recordKey, SystemTables.ContentType, ConflictRecord.Open(record.Key), lease);
         }
         else if (before.Versions.Length > 1)
         {
-            rows.Delete(SystemTables.Conflicts, place);
+            rows.Delete(SystemTables.Conflicts, recordKey);
         }
     }
 
     /// <summary>Stores a version that lost.</summary>
     /// <returns>False if it was stored already.</returns>
     internal static bool KeepLost(
-        Overlay rows, string table, ReadOnlyMemory<byte> key, RowVersion lost, Seen? winners = null,
+        Overlay rows, string table, ReadOnlyMemory<byte> key, RowVersion lost, VersionVector? winners = null,
         ulong copiedFrom = 0)
     {
 #if CHAOS
@@ -133,13 +133,13 @@ return new SharedRecord(key, RowVersions.None);
         }
 
 #endif
-        var place = LostKey(table, key.Span, lost.Stamp);
-        if (rows.Look(SystemTables.Conflicts, place).Exists)
+        var recordKey = LostKey(table, key.Span, lost.Stamp);
+        if (rows.GetMetadata(SystemTables.Conflicts, recordKey).Exists)
         {
             return false;
         }
 
-        rows.Put(SystemTables.Conflicts, place, SystemTables.ContentType,
+        rows.Put(SystemTables.Conflicts, recordKey, SystemTables.ContentType,
             ConflictRecord.Lost(key, lost, rows.Time, winners, copiedFrom));
         return true;
     }

@@ -12,7 +12,7 @@ namespace RaftCluster.StateMachine.Sites;
 /// <param name="name">The table's name.</param>
 internal sealed class SharedTable(string name)
 {
-    private Seen? _forgotten;
+    private VersionVector? _forgotten;
 
     public string Name => name;
 
@@ -32,7 +32,7 @@ internal sealed class SharedTable(string name)
     public RowHomes? Homes { get; private init; }
 
     /// <summary>Whether this site must catch up with the others before it writes the rows whose home it is.</summary>
-    public bool IsHeld { get; private init; }
+    public bool IsCatchingUp { get; private init; }
 
     /// <summary>The origin of the rows from before the sharing.</summary>
     public ulong BaseOrigin { get; private init; }
@@ -53,7 +53,7 @@ internal sealed class SharedTable(string name)
             return null;
         }
 
-        _ = ConflictRules.TryParse(root.TryGetProperty("conflicts", out var stated) ? stated.GetString() : null, out var rule);
+        _ = ConflictRules.TryParse(root.TryGetProperty("conflicts", out var specified) ? specified.GetString() : null, out var rule);
         var columns = rule == ConflictRule.Merge ? ColumnsIn(root) : null;
         return new SharedTable(name)
         {
@@ -62,7 +62,7 @@ internal sealed class SharedTable(string name)
             Forms = columns is null ? ImmutableDictionary<string, ColumnForm>.Empty : FormsIn(root, columns),
             Sites = [.. root.GetProperty("sites").EnumerateArray().Select(static site => site.GetString()!)],
             Homes = RowHomes.Read(root),
-            IsHeld = root.TryGetProperty("sharing", out var notes) && notes.TryGetProperty("held", out _),
+            IsCatchingUp = root.TryGetProperty("sharing", out var notes) && notes.TryGetProperty("held", out _),
             BaseOrigin = root.TryGetProperty("sharing", out var sharing)
                 ? ulong.Parse(sharing.GetProperty("base").GetString()!, NumberStyles.AllowHexSpecifier, NumberFormatInfo.InvariantInfo)
                 : 0,
@@ -72,14 +72,14 @@ internal sealed class SharedTable(string name)
     /// <summary>
     /// The combined version vector of the forgotten tombstones. It replaces them for every row without a record.
     /// </summary>
-    public Seen Forgotten(Overlay rows) =>
-        _forgotten ??= CopyRecord.Read(rows.Find(SystemTables.Versions, SharedRows.KeyOf(name, []))?.Value ?? default).Seen;
+    public VersionVector Forgotten(Overlay rows) =>
+        _forgotten ??= ReplicaRecord.Read(rows.Find(SystemTables.Versions, SharedRows.KeyOf(name, []))?.Value ?? default).Seen;
 
     /// <summary>Adds a tombstone to <see cref="Forgotten"/>, in a transaction that can't fail any more.</summary>
-    public void Forget(Overlay rows, Seen seen)
+    public void Forget(Overlay rows, VersionVector seen)
     {
         _forgotten = Forgotten(rows).With(seen);
-        rows.Put(SystemTables.Versions, SharedRows.KeyOf(name, []), null, CopyRecord.Encode(RowVersions.Of(_forgotten, [])));
+        rows.Put(SystemTables.Versions, SharedRows.KeyOf(name, []), null, ReplicaRecord.Encode(RowVersions.Of(_forgotten, [])));
     }
 
     private static Dictionary<string, ColumnForm> FormsIn(JsonElement definition, Dictionary<string, ColumnRule> rules)

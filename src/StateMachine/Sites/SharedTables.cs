@@ -30,13 +30,13 @@ internal sealed class SharedTables
     /// winners. An entry of format <see cref="EntryFormats.OfSharedExpiry"/> turns that on, so older entries keep their
     /// effect.
     /// </summary>
-    public bool HasSecondRules { get; private set; }
+    public bool UsesRulesV2 { get; private set; }
 
     /// <summary>
     /// Whether version 3 of the merge rules applies: versions name clients' leases, and rows list their
     /// <see cref="ExpiredWrites"/>. An entry of format <see cref="EntryFormats.OfHeldVersions"/> turns that on.
     /// </summary>
-    public bool HasThirdRules { get; private set; }
+    public bool UsesRulesV3 { get; private set; }
 
     /// <summary>Whether any table has homes. Safe to read from any thread.</summary>
     public bool HasHomes { get; private set; }
@@ -61,15 +61,15 @@ internal sealed class SharedTables
     /// A stamp supersedes all earlier writes of the row with its origin, and a site forgets those when it stops
     /// sharing. So each sharing uses a different origin. The upper half stays, because it identifies the site's name.
     /// </remarks>
-    public ulong OriginIn(SharedTable table) => HasSecondRules ? Origin ^ (uint)table.BaseOrigin : Origin;
+    public ulong OriginIn(SharedTable table) => UsesRulesV2 ? Origin ^ (uint)table.BaseOrigin : Origin;
 
     /// <summary>Why this site may not write a row that has a home; null if it may.</summary>
-    public string? RefuseElsewhere(SharedTable table, ReadOnlySpan<byte> key) => table.Homes?.SiteOf(key) switch
+    public string? RejectUnlessHome(SharedTable table, ReadOnlySpan<byte> key) => table.Homes?.SiteOf(key) switch
     {
         { } site when site != _name =>
             $"row '{Encoding.UTF8.GetString(key)}' of {table.Name} is written at the site {site} alone; nothing "
             + $"changed",
-        not null when table.IsHeld =>
+        not null when table.IsCatchingUp =>
             $"this site writes the rows of {table.Name} once it has heard all other sites; nothing changed",
         _ => null,
     };
@@ -77,7 +77,7 @@ internal sealed class SharedTables
     /// <summary>Updates the cache for a table definition that was written or removed.</summary>
     /// <param name="table">The table's name.</param>
     /// <param name="definition">The definition; empty for none.</param>
-    public void FollowTable(ReadOnlySpan<byte> table, ReadOnlySpan<byte> definition)
+    public void OnTableChanged(ReadOnlySpan<byte> table, ReadOnlySpan<byte> definition)
     {
         var name = Encoding.UTF8.GetString(table);
         _ = _tables.Remove(name);
@@ -90,24 +90,24 @@ internal sealed class SharedTables
     }
 
     /// <summary>Updates the cache for a row of <see cref="SystemTables.Sites"/> that was written or removed.</summary>
-    public void FollowSite(ReadOnlySpan<byte> key, ReadOnlySpan<byte> row)
+    public void OnSiteChanged(ReadOnlySpan<byte> key, ReadOnlySpan<byte> row)
     {
-        if (!key.SequenceEqual(SharedRows.Own))
+        if (!key.SequenceEqual(SharedRows.LocalSiteKey))
         {
             return;
         }
 
         Origin = 0;
 _name = null;
-HasSecondRules = false;
-        HasThirdRules = false;
+UsesRulesV2 = false;
+        UsesRulesV3 = false;
         if (!row.IsEmpty)
         {
             var reader = new Utf8JsonReader(row);
             using var json = JsonDocument.ParseValue(ref reader);
             _name = json.RootElement.GetProperty("name").GetString();
-            HasSecondRules = json.RootElement.TryGetProperty("rules", out var rules) && rules.GetInt32() >= 2;
-            HasThirdRules = HasSecondRules && rules.GetInt32() >= 3;
+            UsesRulesV2 = json.RootElement.TryGetProperty("rules", out var rules) && rules.GetInt32() >= 2;
+            UsesRulesV3 = UsesRulesV2 && rules.GetInt32() >= 3;
             var origin = json.RootElement.TryGetProperty("origin", out var spare)
                 ? spare
                 : json.RootElement.GetProperty("id");

@@ -88,9 +88,9 @@ target[1] = (byte)table.Length;
     }
 
     /// <summary>The length of the complete changes at the start of a chunk of a list.</summary>
-    internal static int LengthOfWhole(ReadOnlySpan<byte> part)
+    internal static int LengthOfComplete(ReadOnlySpan<byte> chunk)
     {
-        var rest = part;
+        var rest = chunk;
         while (rest is [_, var table, ..] && rest.Length >= 2 + table + 4)
         {
             var length = 2L + table + 4 + BinaryPrimitives.ReadUInt32LittleEndian(rest[(2 + table)..]);
@@ -102,7 +102,7 @@ target[1] = (byte)table.Length;
             rest = rest[(int)length..];
         }
 
-        return part.Length - rest.Length;
+        return chunk.Length - rest.Length;
     }
 
     private static SiteChange Read(ref ReadOnlyMemory<byte> list, ref string table)

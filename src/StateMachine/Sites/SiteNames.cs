@@ -11,7 +11,7 @@ namespace RaftCluster.StateMachine.Sites;
 public sealed class SiteNames
 {
     private readonly List<string> _names = [];
-    private string? _own;
+    private string? _localName;
 
     private SiteNames()
     {
@@ -30,8 +30,8 @@ public sealed class SiteNames
 var revision = rows.Position.Revision;
         foreach (var row in rows.Range(SystemTables.Sites, KeyRange.All, revision))
         {
-            using var own = row.Key.Span.SequenceEqual(SharedRows.Own) ? JsonDocument.Parse(row.Value) : null;
-            found._own ??= own?.RootElement.GetProperty("name").GetString();
+            using var own = row.Key.Span.SequenceEqual(SharedRows.LocalSiteKey) ? JsonDocument.Parse(row.Value) : null;
+            found._localName ??= own?.RootElement.GetProperty("name").GetString();
             found._names.Add(own?.RootElement.GetProperty("name").GetString() ?? Encoding.UTF8.GetString(row.Key.Span));
         }
 
@@ -48,7 +48,7 @@ var revision = rows.Position.Revision;
     }
 
     /// <summary>Whether an origin belongs to this site.</summary>
-    public bool IsOwn(ulong origin) => _own is not null && origin >> 32 == HashOf(_own);
+    public bool IsLocal(ulong origin) => _localName is not null && origin >> 32 == HashOf(_localName);
 
     /// <summary>A site's name; the origin in hexadecimal if the site is no longer known.</summary>
     public string Of(ulong origin) =>

@@ -7,7 +7,7 @@ namespace RaftCluster.StateMachine.Sites;
 /// <param name="rows">The view.</param>
 internal sealed class WritingSites(IRowReader rows)
 {
-    private readonly bool _isSite = rows.Get(SystemTables.Sites, SharedRows.Own, rows.Position.Revision) is not null;
+    private readonly bool _isSite = rows.Get(SystemTables.Sites, SharedRows.LocalSiteKey, rows.Position.Revision) is not null;
     private readonly Dictionary<string, SiteNames> _names = new(StringComparer.Ordinal);
 
     /// <summary>The site whose write changed a row in a revision; null when its table was not shared then.</summary>
@@ -19,8 +19,8 @@ internal sealed class WritingSites(IRowReader rows)
         }
 
         var name = Encoding.UTF8.GetString(table);
-        var place = SharedRows.KeyOf(name, key);
-        if (rows.Get(SystemTables.Versions, place, revision) is not { } stored || stored.Revision != revision)
+        var recordKey = SharedRows.KeyOf(name, key);
+        if (rows.Get(SystemTables.Versions, recordKey, revision) is not { } stored || stored.Revision != revision)
         {
             return null;
         }
@@ -31,7 +31,7 @@ internal sealed class WritingSites(IRowReader rows)
         }
 
         var after = SharedRecord.Read(stored.Value);
-        var earlier = revision > rows.OldestRevision ? rows.Get(SystemTables.Versions, place, revision - 1) : null;
+        var earlier = revision > rows.OldestRevision ? rows.Get(SystemTables.Versions, recordKey, revision - 1) : null;
         return names.Of(earlier is null
             ? OriginOfFirstRecord(after, names)
             : OriginOf(SharedRecord.Read(earlier.Value), after));
@@ -81,10 +81,10 @@ internal sealed class WritingSites(IRowReader rows)
         }
 
         var arrived = after.Versions.FirstOrDefault(
-            version => !SharedRows.IsBeforeSharing(version.Stamp) || !names.IsOwn(version.Stamp.Origin));
+            version => !SharedRows.IsBeforeSharing(version.Stamp) || !names.IsLocal(version.Stamp.Origin));
         return (arrived ?? after.Newest!).Stamp.Origin;
     }
 
-    private static IEnumerable<Stamp> StampsIn(Seen seen) =>
+    private static IEnumerable<Stamp> StampsIn(VersionVector seen) =>
         seen.Origins.Select(static one => Stamp.At(one.Number, one.Origin));
 }

@@ -6,13 +6,13 @@ namespace RaftCluster.StateMachine.Storage;
 internal sealed class ByteArena
 {
     private const int ChunkLength = 64 << 10;
-    private const int KeptLength = 1 << 20;
+    private const int MaxRetainedLength = 1 << 20;
 
     private byte[] _chunk = new byte[ChunkLength];
     private int _used;
 
     /// <summary>Allocates uninitialized memory.</summary>
-    public Memory<byte> Take(int length)
+    public Memory<byte> Allocate(int length)
     {
         if (length > _chunk.Length - _used)
         {
@@ -31,7 +31,7 @@ internal sealed class ByteArena
     public void Reset()
     {
         _used = 0;
-        if (_chunk.Length > KeptLength)
+        if (_chunk.Length > MaxRetainedLength)
         {
             _chunk = new byte[ChunkLength];
         }

@@ -8,7 +8,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// </summary>
 internal sealed class ChangeRecords(ReadView view) : IDisposable
 {
-    private const int MostLookups = 8;
+    private const int MaxLookups = 8;
 
     private PinnedValue _found;
     private Cursor? _cursor;
@@ -35,7 +35,7 @@ internal sealed class ChangeRecords(ReadView view) : IDisposable
         Release();
         Span<byte> key = stackalloc byte[sizeof(long)];
         BinaryPrimitives.WriteInt64BigEndian(key, revision);
-        if (_lookups < MostLookups)
+        if (_lookups < MaxLookups)
         {
             _lookups++;
             _found = view.Database.Get(Family.Changes, key, view.ReadOptions);
@@ -43,7 +43,7 @@ internal sealed class ChangeRecords(ReadView view) : IDisposable
         }
 
         var isOpen = _cursor is not null;
-        _cursor ??= view.Walk(Family.Changes, key, []);
+        _cursor ??= view.OpenCursor(Family.Changes, key, []);
         return (isOpen ? _cursor.Next() : _cursor.First()) && _cursor.Key.SequenceEqual(key);
     }
 

@@ -10,7 +10,7 @@ namespace RaftCluster.StateMachine.Storage;
 internal sealed class ChangedRows : IPastRows
 {
     /// <summary>With more changes than this, the history is scanned instead.</summary>
-    private const int MostChanges = 16_384;
+    private const int MaxChanges = 16_384;
 
     private readonly HistoryLookup _history;
     private readonly List<ReadOnlyMemory<byte>> _rowKeys;
@@ -33,10 +33,10 @@ _descending = descending;
     public ReadOnlySpan<byte> Value => _history.Value;
 
     /// <summary>Returns null if too much has changed since the revision, or if part of the range was cleared.</summary>
-    /// <inheritdoc cref="HistoryWalk(ReadView, ReadOnlySpan{byte}, ReadOnlySpan{byte}, long, bool)"/>
+    /// <inheritdoc cref="HistoryIterator(ReadView, ReadOnlySpan{byte}, ReadOnlySpan{byte}, long, bool)"/>
     public static ChangedRows? TryOpen(ReadView view, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, long revision, bool descending)
     {
-        if (view.Position.Revision - revision > MostChanges)
+        if (view.Position.Revision - revision > MaxChanges)
         {
             return null;
         }
@@ -88,13 +88,13 @@ _descending = descending;
         BinaryPrimitives.WriteInt64BigEndian(first, revision + 1);
         var rowKey = new byte[RowKey.UsualLength];
         var known = found.GetAlternateLookup<ReadOnlySpan<byte>>();
-        var left = MostChanges;
-        using var cursor = view.Walk(Family.Changes, first, []);
-        for (var stands = cursor.First(); stands; stands = cursor.Next())
+        var remaining = MaxChanges;
+        using var cursor = view.OpenCursor(Family.Changes, first, []);
+        for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
         {
             var changes = new ChangeReader(cursor.Value);
-            left -= (int)Math.Min(changes.Count, MostChanges + 1);
-            if (left < 0)
+            remaining -= (int)Math.Min(changes.Count, MaxChanges + 1);
+            if (remaining < 0)
             {
                 return false;
             }

@@ -45,7 +45,7 @@ internal sealed record ClearedRange(long Revision, byte[] From, byte[] To, byte[
     }
 
     /// <summary>Whether this clearing removed the version of a row that was written at a revision.</summary>
-    public bool Has(ReadOnlySpan<byte> rowKey, long written) =>
+    public bool Contains(ReadOnlySpan<byte> rowKey, long written) =>
         written < Revision && rowKey.SequenceCompareTo(From) >= 0 && rowKey.SequenceCompareTo(To) < 0;
 }
 
@@ -70,7 +70,7 @@ internal sealed class ClearedRanges
         var ranges = new List<ClearedRange>();
         var prefix = MetaRecords.ClearedPrefix;
         using var cursor = new Cursor(database, Family.Meta, snapshot: 0, prefix, [.. prefix[..^1], (byte)(prefix[^1] + 1)]);
-        for (var stands = cursor.First(); stands; stands = cursor.Next())
+        for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
         {
             ranges.Add(ClearedRange.Read(cursor.Key, cursor.Value));
         }
@@ -94,7 +94,7 @@ internal sealed class ClearedRanges
                 break;
             }
 
-            if (range.Has(rowKey, written))
+            if (range.Contains(rowKey, written))
             {
                 return range.Revision;
             }
@@ -103,7 +103,7 @@ internal sealed class ClearedRanges
         return 0;
     }
 
-    public bool Has(long revision) => Array.Exists(_ranges, range => range.Revision == revision);
+    public bool Contains(long revision) => Array.Exists(_ranges, range => range.Revision == revision);
 
     public ClearedRanges With(ClearedRange range) => new([.. _ranges, range]);
 

@@ -26,9 +26,9 @@ internal sealed class ClearedRows : IDisposable
     {
         _view = view;
 _revision = revision;
-        _rows = view.Cleared.Has(revision) ? view.Walk(Family.Rows, from, to) : null;
+        _rows = view.Cleared.Contains(revision) ? view.OpenCursor(Family.Rows, from, to) : null;
         var (lower, upper) = HistoryKey.Bounds(from, to);
-        _past = new ClearedVersions(view.Walk(Family.History, lower, upper), revision);
+        _past = new ClearedVersions(view.OpenCursor(Family.History, lower, upper), revision);
     }
 
     /// <summary>The row's key, without its table; valid until the next move.</summary>
@@ -66,14 +66,14 @@ _revision = revision;
         _past.Dispose();
     }
 
-    private bool FindRow(bool stands)
+    private bool FindRow(bool isValid)
     {
-        while (stands && _view.Cleared.RevisionOf(_rows!.Key, RowRecord.RevisionOf(_rows.Value)) != _revision)
+        while (isValid && _view.Cleared.RevisionOf(_rows!.Key, RowRecord.RevisionOf(_rows.Value)) != _revision)
         {
-            stands = _rows.Next();
+            isValid = _rows.Next();
         }
 
-        return stands;
+        return isValid;
     }
 
     private bool FindPast()
@@ -83,7 +83,7 @@ _revision = revision;
             return false;
         }
 
-        RowKey.MakeRoom(ref _pastKey, _past.Group.Length);
+        RowKey.EnsureCapacity(ref _pastKey, _past.Group.Length);
         _pastKeyLength = HistoryKey.ReadKey(_pastKey, _past.Group);
         return true;
     }

@@ -8,40 +8,40 @@ namespace RaftCluster.StateMachine.Storage;
 /// <param name="revision">The revision that removed the rows.</param>
 internal sealed class ClearedVersions(Cursor history, long revision) : IDisposable
 {
-    private byte[] _sought = new byte[HistoryKey.UsualLength];
-    private int _group;
+    private byte[] _seekKey = new byte[HistoryKey.UsualLength];
+    private int _groupLength;
     private bool _started;
-    private bool _stands;
+    private bool _isValid;
 
     /// <summary>The key prefix that all versions of the current row share; valid until the next move.</summary>
-    public ReadOnlySpan<byte> Group => _sought.AsSpan(0, _group);
+    public ReadOnlySpan<byte> Group => _seekKey.AsSpan(0, _groupLength);
 
     /// <summary>The revision of the row's last version; 0 when that was dropped.</summary>
     public long Previous { get; private set; }
 
-    private bool IsInGroup => _stands && HistoryKey.GroupOf(history.Key).SequenceEqual(Group);
+    private bool IsInGroup => _isValid && HistoryKey.GroupOf(history.Key).SequenceEqual(Group);
 
     /// <summary>The key of a version of the row; valid until the next call.</summary>
     public ReadOnlySpan<byte> KeyOf(long version) =>
-        _sought.AsSpan(0, HistoryKey.WriteRevision(_sought, _group, version));
+        _seekKey.AsSpan(0, HistoryKey.WriteRevision(_seekKey, _groupLength, version));
 
     /// <summary>Moves to the next row that the revision removed; false after the last.</summary>
     public bool Next()
     {
-        for (LeaveGroup(); _stands; LeaveGroup())
+        for (LeaveGroup(); _isValid; LeaveGroup())
         {
-            RowKey.MakeRoom(ref _sought, history.Key.Length);
-            history.Key.CopyTo(_sought);
-            _group = history.Key.Length - HistoryKey.RevisionLength;
+            RowKey.EnsureCapacity(ref _seekKey, history.Key.Length);
+            history.Key.CopyTo(_seekKey);
+            _groupLength = history.Key.Length - HistoryKey.RevisionLength;
             if (HistoryKey.RevisionOf(history.Key) > revision)
             {
-                _stands = history.AtOrAfter(KeyOf(revision));
+                _isValid = history.AtOrAfter(KeyOf(revision));
             }
 
             if (IsInGroup && HistoryKey.RevisionOf(history.Key) == revision
                 && RowRecord.Read(history.Value).IsTombstone)
             {
-                _stands = history.Next();
+                _isValid = history.Next();
                 Previous = IsInGroup ? HistoryKey.RevisionOf(history.Key) : 0;
                 return true;
             }
@@ -58,13 +58,13 @@ internal sealed class ClearedVersions(Cursor history, long revision) : IDisposab
         if (!_started)
         {
             _started = true;
-            _stands = history.First();
+            _isValid = history.First();
         }
         else if (IsInGroup)
         {
             // Seek, because stepping would have to skip every version that the sweep has removed. No version has
             // revision 0.
-            _stands = history.AtOrAfter(KeyOf(0));
+            _isValid = history.AtOrAfter(KeyOf(0));
         }
     }
 }

@@ -27,7 +27,7 @@ internal sealed class CountBlock
     /// <returns>The sum of the earlier blocks.</returns>
     public long Load(ReadOnlySpan<byte> block)
     {
-        RowKey.MakeRoom(ref _bytes, block.Length);
+        RowKey.EnsureCapacity(ref _bytes, block.Length);
         block.CopyTo(_bytes);
         _length = block.Length;
 _offset = sizeof(long);
@@ -47,7 +47,7 @@ _offset = sizeof(long);
 var rest = ReadLength();
         Delta = (head & 1) == 0 ? 1 : -1;
         _keyLength = shared + rest;
-        RowKey.MakeRoom(ref _key, _keyLength);
+        RowKey.EnsureCapacity(ref _key, _keyLength);
         _bytes.AsSpan(_offset, rest).CopyTo(_key.AsSpan(shared));
         _offset += rest;
         return true;

@@ -22,7 +22,7 @@ internal sealed class CountIndex
     /// </summary>
     private const int CancelledShare = 4;
 
-    private const int MostRemovedAtOnce = 512;
+    private const int MaxRemovedAtOnce = 512;
 
     private readonly Database _database;
     // The longest runs that together span all indexed revisions, oldest first.
@@ -46,7 +46,7 @@ internal sealed class CountIndex
     public long End => _cover.Count == 0 ? 0 : _cover[^1].End;
 
     /// <summary>Whether a table is indexed. System tables are not, because nobody lists them at length.</summary>
-    public static bool Takes(ReadOnlySpan<byte> table) => table[0] != '$';
+    public static bool IsIndexed(ReadOnlySpan<byte> table) => table[0] != '$';
 
     /// <summary>A key of <see cref="Family.Changes"/>.</summary>
     public static byte[] KeyOfChange(long revision)
@@ -58,26 +58,26 @@ internal sealed class CountIndex
 
     /// <summary>Indexes new changes, except for the last ones, which are too few for a run.</summary>
     /// <param name="view">The newest view.</param>
-    /// <param name="whole">A revision that the index must reach, even with a short run.</param>
-    /// <param name="stops">Whether to end early.</param>
+    /// <param name="minRevision">A revision that the index must reach, even with a short run.</param>
+    /// <param name="shouldStop">Whether to end early.</param>
     /// <returns>Whether it has written anything.</returns>
-    public bool Follow(ReadView view, long whole, Func<bool> stops)
+    public bool CatchUp(ReadView view, long minRevision, Func<bool> shouldStop)
     {
         var before = (End, _cover.Count, _trimmed);
-        if (End == 0 && view.Position.Revision > 0 && !HasChange(1) && !TryBeginWithRows(view, stops))
+        if (End == 0 && view.Position.Revision > 0 && !HasChange(1) && !TryBuildFromRows(view, shouldStop))
         {
             return false;
         }
 
-        while (!stops() && TryAddRun(view, whole))
+        while (!shouldStop() && TryAddRun(view, minRevision))
         {
             while (_cover.Count >= MergedAtOnce && _cover[^MergedAtOnce].Level == _cover[^1].Level
-                && TryMerge(_cover.Count - MergedAtOnce, MergedAtOnce, _cover[^1].Level + 1, stops))
+                && TryMerge(_cover.Count - MergedAtOnce, MergedAtOnce, _cover[^1].Level + 1, shouldStop))
             {
             }
         }
 
-        DropBelow(view.Floor, stops);
+        DropBelow(view.Floor, shouldStop);
         return before != (End, _cover.Count, _trimmed);
     }
 
@@ -85,7 +85,7 @@ internal sealed class CountIndex
     private static List<CountRun>? TryReadCover(Database database)
     {
         var prefix = CountRun.RunPrefix;
-        using var runs = new Cursor(database, Family.Meta, snapshot: 0, prefix, CountRun.Behind(prefix));
+        using var runs = new Cursor(database, Family.Meta, snapshot: 0, prefix, CountRun.EndOfPrefix(prefix));
         try
         {
             using var tolerance = Invariant.Tolerate();
@@ -104,19 +104,19 @@ internal sealed class CountIndex
     }
 
     /// <summary>Builds the first run from the current rows, for a store whose first changes were dropped.</summary>
-    private bool TryBeginWithRows(ReadView view, Func<bool> stops)
+    private bool TryBuildFromRows(ReadView view, Func<bool> shouldStop)
     {
         // The highest level keeps it out of ordinary merges. Only DropBelow rewrites it.
-        using var writer = Begin(new CountRun(0, view.Position.Revision) { Level = byte.MaxValue });
-        using var rows = view.Walk(Family.Rows, [], []);
-        for (var stands = rows.First(); stands; stands = rows.Next())
+        using var writer = StartRun(new CountRun(0, view.Position.Revision) { Level = byte.MaxValue });
+        using var rows = view.OpenCursor(Family.Rows, [], []);
+        for (var isValid = rows.First(); isValid; isValid = rows.Next())
         {
-            if (stops())
+            if (shouldStop())
             {
                 return false;
             }
 
-            if (Takes(RowKey.TableOf(rows.Key))
+            if (IsIndexed(RowKey.TableOf(rows.Key))
                 && view.Cleared.RevisionOf(rows.Key, RowRecord.RevisionOf(rows.Value)) == 0)
             {
                 writer.Add(rows.Key, 1);
@@ -127,17 +127,17 @@ internal sealed class CountIndex
         return true;
     }
 
-    private bool TryAddRun(ReadView view, long whole)
+    private bool TryAddRun(ReadView view, long minRevision)
     {
         var start = End;
-var isForced = End < whole;
-        var last = isForced ? whole : view.Position.Revision;
+var isForced = End < minRevision;
+        var last = isForced ? minRevision : view.Position.Revision;
         var changes = new CountedChanges();
         var end = start;
 var isFull = false;
-        using (var log = view.Walk(Family.Changes, KeyOfChange(start + 1), KeyOfChange(last + 1)))
+        using (var log = view.OpenCursor(Family.Changes, KeyOfChange(start + 1), KeyOfChange(last + 1)))
         {
-            for (var stands = log.First(); stands && !isFull; stands = log.Next())
+            for (var isValid = log.First(); isValid && !isFull; isValid = log.Next())
             {
                 // A clear must start a run, so that a reader never has to undo one.
                 var record = new ChangeReader(log.Value);
@@ -158,30 +158,30 @@ var isFull = false;
             return false;
         }
 
-        using var writer = Begin(
+        using var writer = StartRun(
             new CountRun(start, end) { Clears = changes.Clears, ClearedRows = changes.ClearedRows });
         changes.WriteTo(writer);
         _cover.Add(writer.Finish());
         return true;
     }
 
-    private bool TryMerge(int first, int count, int level, Func<bool> stops)
+    private bool TryMerge(int first, int count, int level, Func<bool> shouldStop)
     {
-        var parts = _cover.GetRange(first, count);
+        var runsToMerge = _cover.GetRange(first, count);
 
         // A flush that hits a full disk is fatal to the store. Skipping the merge only makes counts slower.
-        if (!_database.HasRoomToFlush(parts.Sum(static part => part.Bytes)))
+        if (!_database.HasSpaceToFlush(runsToMerge.Sum(static part => part.Bytes)))
         {
             return false;
         }
 
-        using var writer = Begin(new CountRun(parts[0].Start, parts[^1].End)
+        using var writer = StartRun(new CountRun(runsToMerge[0].Start, runsToMerge[^1].End)
         {
             Level = (byte)level,
-            Clears = [.. parts.SelectMany(static part => part.Clears)],
-            ClearedRows = parts.Sum(static part => part.ClearedRows),
+            Clears = [.. runsToMerge.SelectMany(static part => part.Clears)],
+            ClearedRows = runsToMerge.Sum(static part => part.ClearedRows),
         });
-        if (!CountMerge.Write(_database, parts, writer, stops))
+        if (!CountMerge.Write(_database, runsToMerge, writer, shouldStop))
         {
             return false;
         }
@@ -195,7 +195,7 @@ var isFull = false;
     /// <summary>
     /// Drops what only revisions below the floor need: the shorter runs, and the keys of removed rows.
     /// </summary>
-    private void DropBelow(long floor, Func<bool> stops)
+    private void DropBelow(long floor, Func<bool> shouldStop)
     {
         var old = _cover.FindAll(run => run.End <= floor);
         if (old.Count == 0 || old[^1].End == _trimmed)
@@ -206,7 +206,7 @@ var isFull = false;
         var removed = old.Sum(static run => run.Removed);
         if (removed > 0 && removed >= old.Sum(static run => run.Keys) / CancelledShare)
         {
-            _ = TryMerge(0, old.Count, old[0].Level, stops);
+            _ = TryMerge(0, old.Count, old[0].Level, shouldStop);
         }
 
         Trim(old[^1].End);
@@ -220,11 +220,11 @@ var isFull = false;
         Remove(CountRun.NameOf(CountRun.BlockPrefix, 0), CountRun.NameOf(CountRun.BlockPrefix, revision + 1));
     }
 
-    private CountRunWriter Begin(CountRun run)
+    private CountRunWriter StartRun(CountRun run)
     {
         // A stop or a crash may have left blocks of this name.
         var name = run.Name(CountRun.BlockPrefix);
-        Remove(name, CountRun.Behind(name));
+        Remove(name, CountRun.EndOfPrefix(name));
         return new CountRunWriter(_database, run);
     }
 
@@ -232,23 +232,23 @@ var isFull = false;
     {
         using var batch = new WriteBatch();
         using var keys = new Cursor(_database, Family.Meta, snapshot: 0, from, to);
-        for (var stands = keys.First(); stands;)
+        for (var isValid = keys.First(); isValid;)
         {
             var span = CountRun.SpanOf(keys.Key);
             if (_cover.Exists(run => (run.Start, run.End) == span))
             {
-                stands = keys.AtOrAfter(CountRun.Behind(keys.Key[..CountRun.NameLength]));
+                isValid = keys.AtOrAfter(CountRun.EndOfPrefix(keys.Key[..CountRun.NameLength]));
                 continue;
             }
 
             _database.Delete(batch, Family.Meta, keys.Key);
-            if (batch.Count == MostRemovedAtOnce)
+            if (batch.Count == MaxRemovedAtOnce)
             {
                 _database.Write(batch);
                 batch.Clear();
             }
 
-            stands = keys.Next();
+            isValid = keys.Next();
         }
 
         if (batch.Count > 0)

@@ -5,7 +5,7 @@ internal static class CountMerge
 {
     /// <summary>Writes the keys of the runs that a later one neither cancels nor clears.</summary>
     /// <returns>False when it was stopped.</returns>
-    public static bool Write(Database database, IReadOnlyList<CountRun> runs, CountRunWriter writer, Func<bool> stops)
+    public static bool Write(Database database, IReadOnlyList<CountRun> runs, CountRunWriter writer, Func<bool> shouldStop)
     {
         var all = new List<Source>();
         try
@@ -16,30 +16,30 @@ internal static class CountMerge
             }
 
             // Ordered by key, the greatest first: the next key and its equals are at the end.
-            var left = new List<Source>();
-            all.ForEach(source => Advance(source, left));
+            var pending = new List<Source>();
+            all.ForEach(source => Advance(source, pending));
             var equal = new List<Source>();
-            for (var keys = 0L; left.Count > 0; keys++)
+            for (var keys = 0L; pending.Count > 0; keys++)
             {
-                if (keys % 4096 == 0 && stops())
+                if (keys % 4096 == 0 && shouldStop())
                 {
                     return false;
                 }
 
-                var first = left[^1].Block;
+                var first = pending[^1].Block;
 var delta = 0;
                 do
                 {
-                    delta += left[^1].Block.Delta;
-                    equal.Add(left[^1]);
-                    left.RemoveAt(left.Count - 1);
+                    delta += pending[^1].Block.Delta;
+                    equal.Add(pending[^1]);
+                    pending.RemoveAt(pending.Count - 1);
                 }
-                while (left.Count > 0 && left[^1].Block.Key.SequenceEqual(first.Key));
+                while (pending.Count > 0 && pending[^1].Block.Key.SequenceEqual(first.Key));
 
                 writer.Add(first.Key, delta);
                 foreach (var source in equal)
                 {
-                    Advance(source, left);
+                    Advance(source, pending);
                 }
 
                 equal.Clear();
@@ -53,20 +53,20 @@ var delta = 0;
         }
     }
 
-    private static void Advance(Source source, List<Source> left)
+    private static void Advance(Source source, List<Source> pending)
     {
         if (!source.Next())
         {
             return;
         }
 
-        var at = left.Count;
-        while (at > 0 && left[at - 1].Block.Key.SequenceCompareTo(source.Block.Key) < 0)
+        var at = pending.Count;
+        while (at > 0 && pending[at - 1].Block.Key.SequenceCompareTo(source.Block.Key) < 0)
         {
             at--;
         }
 
-        left.Insert(at, source);
+        pending.Insert(at, source);
     }
 
     /// <summary>The keys of one run, without those in ranges that later runs clear.</summary>
@@ -82,7 +82,7 @@ var delta = 0;
             var name = run.Name(CountRun.BlockPrefix);
             _clears = [.. clears];
             _clears.Sort(static (one, other) => one.From.AsSpan().SequenceCompareTo(other.From));
-            _blocks = new Cursor(database, Family.Meta, snapshot: 0, name, CountRun.Behind(name));
+            _blocks = new Cursor(database, Family.Meta, snapshot: 0, name, CountRun.EndOfPrefix(name));
         }
 
         public CountBlock Block { get; } = new();

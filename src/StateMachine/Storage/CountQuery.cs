@@ -12,7 +12,7 @@ internal sealed class CountQuery
     /// <summary>
     /// The index lags further only while it is being rebuilt. The caller then scans the rows instead.
     /// </summary>
-    private const long MostChanges = 256 << 10;
+    private const long MaxChanges = 256 << 10;
 
     private readonly ReadView _view;
     private readonly byte[] _from;
@@ -23,14 +23,14 @@ internal sealed class CountQuery
     private readonly List<ClearedRange> _clears = [];
 
     // The parts of the range that no later run or change has cleared.
-    private List<(byte[] From, byte[] To)> _parts;
+    private List<(byte[] From, byte[] To)> _subranges;
 
     private CountQuery(ReadView view, byte[] from, byte[] to) 
 {
 _view = view;
 _from = from;
 _to = to;
-_parts = [(from, to)];
+_subranges = [(from, to)];
 }
 
     /// <summary>Returns the count; null if the index can't provide it.</summary>
@@ -39,12 +39,12 @@ _parts = [(from, to)];
     /// <param name="to">The exclusive end, as a row key.</param>
     /// <param name="revision">From the view's floor to its revision.</param>
     public static long? Run(ReadView view, byte[] from, byte[] to, long revision) =>
-        CountIndex.Takes(RowKey.TableOf(from)) ? new CountQuery(view, from, to).At(revision) : null;
+        CountIndex.IsIndexed(RowKey.TableOf(from)) ? new CountQuery(view, from, to).At(revision) : null;
 
     private long? At(long revision)
     {
         List<CountRun> cover;
-        using (var runs = _view.Walk(Family.Meta, CountRun.RunPrefix, CountRun.Behind(CountRun.RunPrefix)))
+        using (var runs = _view.OpenCursor(Family.Meta, CountRun.RunPrefix, CountRun.EndOfPrefix(CountRun.RunPrefix)))
         {
             cover = CountRun.Cover(runs, revision);
         }
@@ -82,21 +82,21 @@ _parts = [(from, to)];
     /// </summary>
     private long? SumChanges(long after, long last)
     {
-        if (last - after > MostChanges)
+        if (last - after > MaxChanges)
         {
             return null;
         }
 
         var sum = 0L;
-var left = MostChanges;
+var remaining = MaxChanges;
 var known = _clears.Count;
         var rowKey = new byte[RowKey.UsualLength];
-        using var log = _view.Walk(Family.Changes, CountIndex.KeyOfChange(after + 1), CountIndex.KeyOfChange(last + 1));
-        for (var stands = last > after && log.First(); stands; stands = log.Next())
+        using var log = _view.OpenCursor(Family.Changes, CountIndex.KeyOfChange(after + 1), CountIndex.KeyOfChange(last + 1));
+        for (var isValid = last > after && log.First(); isValid; isValid = log.Next())
         {
             var record = new ChangeReader(log.Value);
-            left -= record.Count;
-            if (left < 0)
+            remaining -= record.Count;
+            if (remaining < 0)
             {
                 return null;
             }
@@ -105,12 +105,12 @@ var known = _clears.Count;
             {
                 if (record.Kind == ChangeOperation.Clear && known == 0)
                 {
-                    NoteClear(CountedChanges.RangeOf(record), BinaryPrimitives.ReadInt64BigEndian(log.Key));
+                    RecordClear(CountedChanges.RangeOf(record), BinaryPrimitives.ReadInt64BigEndian(log.Key));
                 }
                 else if (CountedChanges.DeltaOf(record.Kind) is not 0 and var delta)
                 {
                     var length = RowKey.Write(ref rowKey, record.Table, record.Key);
-                    sum += Counts(rowKey.AsSpan(0, length), log, known) ? delta : 0;
+                    sum += IsCounted(rowKey.AsSpan(0, length), log, known) ? delta : 0;
                 }
             }
         }
@@ -118,7 +118,7 @@ var known = _clears.Count;
         return sum;
     }
 
-    private void NoteClear((byte[] From, byte[] To) range, long revision)
+    private void RecordClear((byte[] From, byte[] To) range, long revision)
     {
         if (IsBefore(range.From, _to) && IsBefore(_from, range.To))
         {
@@ -126,7 +126,7 @@ var known = _clears.Count;
         }
     }
 
-    private bool Counts(ReadOnlySpan<byte> rowKey, Cursor log, int knownClears)
+    private bool IsCounted(ReadOnlySpan<byte> rowKey, Cursor log, int knownClears)
     {
         if (IsBefore(rowKey, _from) || !IsBefore(rowKey, _to))
         {
@@ -135,7 +135,7 @@ var known = _clears.Count;
 
         for (var at = 0; at < knownClears; at++)
         {
-            if (_clears[at].Has(rowKey, BinaryPrimitives.ReadInt64BigEndian(log.Key)))
+            if (_clears[at].Contains(rowKey, BinaryPrimitives.ReadInt64BigEndian(log.Key)))
             {
                 return false;
             }
@@ -147,11 +147,11 @@ var known = _clears.Count;
     private long SumRuns(List<CountRun> cover)
     {
         var sum = 0L;
-        using var blocks = _view.Walk(Family.Meta, CountRun.BlockPrefix, CountRun.Behind(CountRun.BlockPrefix));
+        using var blocks = _view.OpenCursor(Family.Meta, CountRun.BlockPrefix, CountRun.EndOfPrefix(CountRun.BlockPrefix));
         for (var at = cover.Count - 1; at >= 0; at--)
         {
             var run = cover[at];
-            foreach (var (from, to) in run.Keys == 0 ? [] : _parts)
+            foreach (var (from, to) in run.Keys == 0 ? [] : _subranges)
             {
                 sum += SumBefore(blocks, run, to) - SumBefore(blocks, run, from);
             }
@@ -190,21 +190,21 @@ var known = _clears.Count;
             return;
         }
 
-        var left = new List<(byte[], byte[])>(_parts.Count + 1);
-        foreach (var part in _parts)
+        var remaining = new List<(byte[], byte[])>(_subranges.Count + 1);
+        foreach (var part in _subranges)
         {
             if (IsBefore(part.From, from))
             {
-                left.Add((part.From, IsBefore(from, part.To) ? from : part.To));
+                remaining.Add((part.From, IsBefore(from, part.To) ? from : part.To));
             }
 
             if (IsBefore(to, part.To))
             {
-                left.Add((IsBefore(part.From, to) ? to : part.From, part.To));
+                remaining.Add((IsBefore(part.From, to) ? to : part.From, part.To));
             }
         }
 
-        _parts = left;
+        _subranges = remaining;
     }
 
     private static bool IsBefore(ReadOnlySpan<byte> one, ReadOnlySpan<byte> other) => one.SequenceCompareTo(other) < 0;

@@ -86,7 +86,7 @@ internal sealed record CountRun(long Start, long End)
     }
 
     /// <summary>The exclusive upper bound of the keys with a prefix.</summary>
-    public static byte[] Behind(ReadOnlySpan<byte> prefix) => [.. prefix, byte.MaxValue];
+    public static byte[] EndOfPrefix(ReadOnlySpan<byte> prefix) => [.. prefix, byte.MaxValue];
 
     public byte[] Name(ReadOnlySpan<byte> prefix) => NameOf(prefix, End, Start);
 

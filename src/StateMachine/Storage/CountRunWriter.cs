@@ -8,7 +8,7 @@ namespace RaftCluster.StateMachine.Storage;
 internal sealed class CountRunWriter(Database database, CountRun run) : IDisposable
 {
     /// <summary>A batch of this size delays the writes of entries by well under a millisecond.</summary>
-    private const int MostBytesInBatch = 256 << 10;
+    private const int MaxBytesInBatch = 256 << 10;
 
     private readonly byte[] _name = run.Name(CountRun.BlockPrefix);
     private readonly ArrayBufferWriter<byte> _block = new();
@@ -40,7 +40,7 @@ internal sealed class CountRunWriter(Database database, CountRun run) : IDisposa
         WriteLength((2 * shared) + (delta < 0 ? 1 : 0));
         WriteLength(rowKey.Length - shared);
         _block.Write(rowKey[shared..]);
-        RowKey.MakeRoom(ref _last, rowKey.Length);
+        RowKey.EnsureCapacity(ref _last, rowKey.Length);
         rowKey.CopyTo(_last);
         _lastLength = rowKey.Length;
 _keys = _keys + 1;
@@ -55,16 +55,16 @@ _sum = _sum + delta;
     public CountRun Finish()
     {
         EndBlock();
-        var whole = run with { Keys = _keys, Sum = _sum, Bytes = _bytes };
-        if (whole.Start == 0)
+        var complete = run with { Keys = _keys, Sum = _sum, Bytes = _bytes };
+        if (complete.Start == 0)
         {
             // There is no earlier run.
-            whole = whole with { Clears = [], ClearedRows = 0 };
+            complete = complete with { Clears = [], ClearedRows = 0 };
         }
 
-        database.Put(_batch, Family.Meta, whole.Name(CountRun.RunPrefix), whole.Write());
+        database.Put(_batch, Family.Meta, complete.Name(CountRun.RunPrefix), complete.Write());
         database.Write(_batch);
-        return whole;
+        return complete;
     }
 
     public void Dispose() => _batch.Dispose();
@@ -80,7 +80,7 @@ _sum = _sum + delta;
         _bytes = _bytes + _block.WrittenCount;
 _lastLength = 0;
         _block.ResetWrittenCount();
-        if (_batch.Bytes.Length >= MostBytesInBatch)
+        if (_batch.Bytes.Length >= MaxBytesInBatch)
         {
             database.Write(_batch);
             _batch.Clear();

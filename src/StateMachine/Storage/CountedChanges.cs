@@ -35,7 +35,7 @@ internal sealed class CountedChanges
     {
         while (record.Next())
         {
-            if (record.Kind == ChangeOperation.Update || !CountIndex.Takes(record.Table))
+            if (record.Kind == ChangeOperation.Update || !CountIndex.IsIndexed(record.Table))
             {
                 continue;
             }

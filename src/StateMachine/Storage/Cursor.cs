@@ -77,14 +77,14 @@ internal sealed unsafe class Cursor : IDisposable
     public bool First()
     {
         RocksApi.rocksdb_iter_seek_to_first(Handle);
-        return Stands();
+        return IsValid();
     }
 
     /// <summary>Moves to the last key; false when there is none.</summary>
     public bool Last()
     {
         RocksApi.rocksdb_iter_seek_to_last(Handle);
-        return Stands();
+        return IsValid();
     }
 
     /// <summary>Moves to the first key at or after one; false when there is none.</summary>
@@ -95,7 +95,7 @@ internal sealed unsafe class Cursor : IDisposable
             RocksApi.rocksdb_iter_seek(Handle, start, (nuint)key.Length);
         }
 
-        return Stands();
+        return IsValid();
     }
 
     /// <summary>Moves to the last key at or before one; false when there is none.</summary>
@@ -106,21 +106,21 @@ internal sealed unsafe class Cursor : IDisposable
             RocksApi.rocksdb_iter_seek_for_prev(Handle, start, (nuint)key.Length);
         }
 
-        return Stands();
+        return IsValid();
     }
 
     /// <summary>Moves to the next key; false when there is none.</summary>
     public bool Next()
     {
         RocksApi.rocksdb_iter_next(Handle);
-        return Stands();
+        return IsValid();
     }
 
     /// <summary>Moves to the previous key; false when there is none.</summary>
     public bool Previous()
     {
         RocksApi.rocksdb_iter_prev(Handle);
-        return Stands();
+        return IsValid();
     }
 
     public void Dispose()
@@ -134,7 +134,7 @@ internal sealed unsafe class Cursor : IDisposable
         }
     }
 
-    private bool Stands()
+    private bool IsValid()
     {
         if (RocksApi.rocksdb_iter_valid(_iterator) != 0)
         {

@@ -5,14 +5,14 @@ namespace RaftCluster.StateMachine.Storage;
 /// <content>RocksDB's properties. Its event counters are off, because they slow down every read and write.</content>
 internal sealed partial class Database
 {
-    public StoreFigures Figures()
+    public StoreFigures GetStatistics()
     {
         var (kept, keptBytes) = StoreFormat.ReadKeys(this);
         var stalls = _rocks.Property("rocksdb.db-write-stall-stats");
         var families = Enum.GetValues<Family>();
         return new StoreFigures
         {
-            Families = [.. families.Where(family => family != Family.Former).Select(FiguresOf)],
+            Families = [.. families.Where(family => family != Family.Former).Select(StatisticsOf)],
             RunningCompactions = Number("rocksdb.num-running-compactions"),
             RunningFlushes = Number("rocksdb.num-running-flushes"),
             IsWriteStopped = Number("rocksdb.is-write-stopped") > 0,
@@ -35,7 +35,7 @@ internal sealed partial class Database
     private long MemoryOfReaders() =>
         Enum.GetValues<Family>().Sum(family => Number("rocksdb.estimate-table-readers-mem", family));
 
-    private FamilyFigures FiguresOf(Family family)
+    private FamilyFigures StatisticsOf(Family family)
     {
         // Dashboards expect "history" to cover all superseded versions.
         Family[] parts = family == Family.History ? [family, Family.Former] : [family];

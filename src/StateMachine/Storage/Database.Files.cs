@@ -35,7 +35,7 @@ internal sealed unsafe partial class Database
     public long KeysOf(Family family) => FilesAndMemoryOf(family) is var all ? Math.Max(0, all.Entries - (2 * all.Removals)) : 0;
 
     /// <summary>The size of the memtables, which is about what <see cref="Flush"/> writes.</summary>
-    public long InMemory()
+    public long MemtableBytes()
     {
         var sum = 0UL;
         foreach (var family in _families)
@@ -50,10 +50,10 @@ internal sealed unsafe partial class Database
     /// Whether the disk has enough free space to flush the memtables. True if the free space is unknown.
     /// </summary>
     /// <param name="more">How many bytes are about to be written.</param>
-    public bool HasRoomToFlush(long more = 0)
+    public bool HasSpaceToFlush(long more = 0)
     {
         const long margin = 1 << 20;
-        return SpaceLimit.FreeIn(Folder) > InMemory() + more + margin;
+        return SpaceLimit.FreeIn(Folder) > MemtableBytes() + more + margin;
     }
 
     /// <summary>Reads every block of every file, and compares it with the checksum it was written with.</summary>
@@ -80,11 +80,11 @@ internal sealed unsafe partial class Database
     /// rejects the rewrite, it reports no error and leaves the files unchanged.
     /// </summary>
     /// <param name="family">The family.</param>
-    /// <param name="sparesLowest">Whether to skip files of the lowest level that no newer file overlaps.</param>
-    public void Rewrite(Family family, bool sparesLowest = false)
+    /// <param name="skipLowestLevel">Whether to skip files of the lowest level that no newer file overlaps.</param>
+    public void Rewrite(Family family, bool skipLowestLevel = false)
     {
         // Exclusive, so that no other rewrite uses the free space that this one needs.
-        _rocks.Rewrite(_families[(int)family], isExclusive: true, sparesLowest: sparesLowest);
+        _rocks.Rewrite(_families[(int)family], isExclusive: true, skipLowestLevel: skipLowestLevel);
         ThrowOnBackgroundErrors();
     }
 

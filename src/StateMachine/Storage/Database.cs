@@ -22,11 +22,11 @@ internal sealed unsafe partial class Database
 
     private Database(
         string folder, RowStoreOptions options, RocksFolder rocks, IReadOnlyList<Family> present, SpaceLimit space,
-        IReadOnlySet<Family> lacked)
+        IReadOnlySet<Family> missing)
     {
         Folder = folder;
         Options = options;
-        Lacked = lacked;
+        MissingFamilies = missing;
         Space = space;
         _rocks = rocks;
         _handle = rocks.Handle;
@@ -62,24 +62,24 @@ internal sealed unsafe partial class Database
     /// <summary>
     /// The families that were missing when it was opened. They have since been created, unless it is read-only.
     /// </summary>
-    public IReadOnlySet<Family> Lacked { get; }
+    public IReadOnlySet<Family> MissingFamilies { get; }
 
     /// <summary>Opens a folder.</summary>
     /// <param name="folder">Its full path.</param>
     /// <param name="options">The resources that it may use.</param>
-    /// <param name="opening">Whether to create a missing store, and whether to allow writes.</param>
+    /// <param name="mode">Whether to create a missing store, and whether to allow writes.</param>
     /// <exception cref="StorageException">It can't be used, a newer version made it, or it is damaged.</exception>
-    public static Database Open(string folder, RowStoreOptions options, OpenMode opening = OpenMode.OrMake)
+    public static Database Open(string folder, RowStoreOptions options, OpenMode mode = OpenMode.OrMake)
     {
         try
         {
-            if (opening == OpenMode.OrMake)
+            if (mode == OpenMode.OrMake)
             {
                 Directory.CreateDirectory(folder);
             }
 
-            RocksLibrary.MakeKnown();
-            return OpenRocks(folder, options, opening);
+            RocksLibrary.Initialize();
+            return OpenRocks(folder, options, mode);
         }
         catch (RocksException failure)
         {
@@ -91,26 +91,26 @@ internal sealed unsafe partial class Database
         }
     }
 
-    private static Database OpenRocks(string folder, RowStoreOptions options, OpenMode opening)
+    private static Database OpenRocks(string folder, RowStoreOptions options, OpenMode mode)
     {
         // RocksDB copies these options or keeps its own reference, so they can be disposed after opening.
-        using var tuning = new DatabaseTuning(options, opening);
+        using var tuning = new DatabaseTuning(options, mode);
         SpaceLimit? space = new(folder);
         try
         {
-            space.Join(tuning.Store);
-            var lacked = CheckFamilies(folder, tuning.Store, opening);
-            Family[] present = [.. Enum.GetValues<Family>().Where(family => opening != OpenMode.ReadOnly || !lacked.Contains(family))];
+            space.AttachTo(tuning.Store);
+            var missing = CheckFamilies(folder, tuning.Store, mode);
+            Family[] present = [.. Enum.GetValues<Family>().Where(family => mode != OpenMode.ReadOnly || !missing.Contains(family))];
             var rocks = RocksFolder.Open(
                 folder,
                 tuning.Store,
                 [.. present.Select(StoredNameOf)],
                 [.. present.Select(tuning.For)],
-                readOnly: opening == OpenMode.ReadOnly);
-            var opened = new Database(folder, options, rocks, present, space, lacked);
-            if (opening != OpenMode.ReadOnly)
+                readOnly: mode == OpenMode.ReadOnly);
+            var opened = new Database(folder, options, rocks, present, space, missing);
+            if (mode != OpenMode.ReadOnly)
             {
-                space.Opened(rocks);
+                space.OnOpened(rocks);
             }
 
             space = null;
@@ -253,8 +253,8 @@ internal sealed unsafe partial class Database
         {
             // Probe with an empty write. Unless the error was only a rewrite postponed for lack of space, RocksDB
             // rejects this write or the next flush, and gives the reason.
-            using var nothing = new WriteBatch();
-            Write(nothing);
+            using var emptyBatch = new WriteBatch();
+            Write(emptyBatch);
         }
     }
 
@@ -312,11 +312,11 @@ internal sealed unsafe partial class Database
     /// <returns>
     /// The families that are legitimately missing: all for a new store, and some for an older format.
     /// </returns>
-    private static HashSet<Family> CheckFamilies(string folder, nint options, OpenMode opening)
+    private static HashSet<Family> CheckFamilies(string folder, nint options, OpenMode mode)
     {
         if (!File.Exists(Path.Combine(folder, "CURRENT")))
         {
-            if (opening == OpenMode.OrMake)
+            if (mode == OpenMode.OrMake)
             {
                 return [.. Enum.GetValues<Family>()];
             }
@@ -326,8 +326,8 @@ internal sealed unsafe partial class Database
                 : new StorageException(folder, StorageFault.Disk, "there is no such folder");
         }
 
-        var lacked = Enum.GetValues<Family>().ToHashSet();
-        var known = lacked.ToDictionary(StoredNameOf, StringComparer.Ordinal);
+        var missing = Enum.GetValues<Family>().ToHashSet();
+        var known = missing.ToDictionary(StoredNameOf, StringComparer.Ordinal);
         foreach (var name in RocksFolder.FamiliesOf(folder, options))
         {
             if (!known.TryGetValue(name, out var family))
@@ -336,14 +336,14 @@ internal sealed unsafe partial class Database
                     folder, StorageFault.NewerFormat, $"it has a column family '{name}' that a newer version made");
             }
 
-            lacked.Remove(family);
+            missing.Remove(family);
         }
 
-        if (opening != OpenMode.OrMake && !lacked.IsSubsetOf(StoreFormat.FamiliesSince2))
+        if (mode != OpenMode.OrMake && !missing.IsSubsetOf(StoreFormat.FamiliesSince2))
         {
-            throw StoreFormat.Lacks(folder, lacked);
+            throw StoreFormat.MissingFamiliesError(folder, missing);
         }
 
-        return lacked;
+        return missing;
     }
 }

@@ -18,17 +18,17 @@ internal sealed class DatabaseTuning : IDisposable
 
     private readonly RowStoreOptions _options;
     private readonly nint _cache;
-    private readonly List<nint> _made = [];
+    private readonly List<nint> _created = [];
 
-    public DatabaseTuning(RowStoreOptions options, OpenMode opening)
+    public DatabaseTuning(RowStoreOptions options, OpenMode mode)
     {
         _options = options;
         // Lock-free reads, unlike the LRU cache; 0 lets it find out how large entries are. All families share it.
         _cache = RocksApi.rocksdb_cache_create_hyper_clock((nuint)options.BlockCacheBytes, estimatedEntryCharge: 0);
         Default = Create();
         Store = Create();
-        RocksApi.rocksdb_options_set_create_if_missing(Store, Flag(opening == OpenMode.OrMake));
-        RocksApi.rocksdb_options_set_create_missing_column_families(Store, Flag(opening != OpenMode.ReadOnly));
+        RocksApi.rocksdb_options_set_create_if_missing(Store, Flag(mode == OpenMode.OrMake));
+        RocksApi.rocksdb_options_set_create_missing_column_families(Store, Flag(mode != OpenMode.ReadOnly));
         RocksApi.rocksdb_options_set_max_open_files(Store, options.MaximumOpenFiles);
         // Write out steadily, so that a flush does not end in one long wait for the disk.
         RocksApi.rocksdb_options_set_bytes_per_sync(Store, 1 << 20);
@@ -93,7 +93,7 @@ internal sealed class DatabaseTuning : IDisposable
 
     public void Dispose()
     {
-        _made.ForEach(RocksApi.rocksdb_options_destroy);
+        _created.ForEach(RocksApi.rocksdb_options_destroy);
         RocksApi.rocksdb_cache_destroy(_cache);
     }
 
@@ -119,7 +119,7 @@ internal sealed class DatabaseTuning : IDisposable
         RocksApi.rocksdb_block_based_options_set_block_cache(table, _cache);
         RocksApi.rocksdb_block_based_options_set_block_size(table, 8 << 10);
         // Indexes stay in memory. With longer intervals they keep a prefix that keys share only once in each.
-        RocksApi.rocksdb_block_based_options_set_index_block_restart_interval(table, NativeHeap.IsShort ? 16 : 1);
+        RocksApi.rocksdb_block_based_options_set_index_block_restart_interval(table, NativeHeap.IsMemoryShort ? 16 : 1);
         // The table options take ownership of the filter policy.
         RocksApi.rocksdb_block_based_options_set_filter_policy(table, RocksApi.rocksdb_filterpolicy_create_bloom_full(10));
         RocksApi.rocksdb_block_based_options_set_whole_key_filtering(table, 1);
@@ -136,9 +136,9 @@ internal sealed class DatabaseTuning : IDisposable
 
     private nint Create()
     {
-        var made = RocksApi.rocksdb_options_create();
-        _made.Add(made);
-        return made;
+        var created = RocksApi.rocksdb_options_create();
+        _created.Add(created);
+        return created;
     }
 
     private static byte Flag(bool value) => value ? (byte)1 : (byte)0;

@@ -10,7 +10,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// <param name="budget">How many bytes the batch may hold in memory.</param>
 internal sealed class EntryBatch(Database database, long budget) : IDisposable
 {
-    private const long KeptLength = 8 << 20;
+    private const long MaxRetainedLength = 8 << 20;
 
     /// <summary>What RocksDB needs for a key besides its bytes and its value.</summary>
     private const int KeyOverhead = 32;
@@ -21,20 +21,20 @@ internal sealed class EntryBatch(Database database, long budget) : IDisposable
 
     public void Put(Family family, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
-        MakeRoom(key.Length + value.Length);
+        Reserve(key.Length + value.Length);
         database.Put(_batch, family, key, value);
     }
 
     public void Delete(Family family, ReadOnlySpan<byte> key)
     {
-        MakeRoom(key.Length);
+        Reserve(key.Length);
         database.Delete(_batch, family, key);
     }
 
     /// <summary>Moves into the history a version that was in <see cref="Family.Rows"/> before the entry.</summary>
     public void PutStoredVersion(ReadOnlySpan<byte> historyKey, ReadOnlySpan<byte> rowKey, ReadOnlySpan<byte> record)
     {
-        if (_journal is not null && record.Length > EntryJournal.LongestCopiedRecord)
+        if (_journal is not null && record.Length > EntryJournal.MaxLeaderlessRecordLength)
         {
             _journal.AddStoredVersion(historyKey, rowKey);
         }
@@ -73,7 +73,7 @@ internal sealed class EntryBatch(Database database, long budget) : IDisposable
         _batch.Dispose();
     }
 
-    private void MakeRoom(int length)
+    private void Reserve(int length)
     {
         if (_length > 0 && _length + length > (_journal is null ? budget : budget / 4))
         {
@@ -87,7 +87,7 @@ internal sealed class EntryBatch(Database database, long budget) : IDisposable
 
     private void ClearBatch()
     {
-        if (_length > KeptLength)
+        if (_length > MaxRetainedLength)
         {
             _batch.Dispose();
             _batch = new WriteBatch();

@@ -19,7 +19,7 @@ internal sealed class EntryJournal : IDisposable
     /// <summary>
     /// For a stored version that is longer than this, the journal has only a reference, which saves disk space.
     /// </summary>
-    public const int LongestCopiedRecord = 4 << 10;
+    public const int MaxLeaderlessRecordLength = 4 << 10;
 
     private const string FileName = "entry.journal";
     private const byte Format = 1;
@@ -49,7 +49,7 @@ internal sealed class EntryJournal : IDisposable
     }
 
     /// <summary>Whether a folder has a journal.</summary>
-    public static bool IsIn(string folder) => File.Exists(Path.Combine(folder, FileName));
+    public static bool ExistsIn(string folder) => File.Exists(Path.Combine(folder, FileName));
 
     /// <summary>
     /// Finishes an entry that a crash interrupted. A journal of which nothing reached RocksDB is just removed.
@@ -58,7 +58,7 @@ internal sealed class EntryJournal : IDisposable
     public static void Recover(Database database)
     {
         using var next = database.Get(Family.Meta, MetaRecords.JournalKey);
-        if (!IsIn(database.Folder))
+        if (!ExistsIn(database.Folder))
         {
             Require(database, !next.Found, "is missing");
             return;
@@ -102,12 +102,12 @@ internal sealed class EntryJournal : IDisposable
         }
     }
 
-    private static void Require(Database database, bool holds, string fault)
+    private static void Require(Database database, bool holds, string problem)
     {
         if (!holds)
         {
             throw new StorageException(
-                database.Folder, StorageFault.Corrupt, $"an entry is partly written, and the file {FileName} {fault}");
+                database.Folder, StorageFault.Corrupt, $"an entry is partly written, and the file {FileName} {problem}");
         }
     }
 
@@ -165,7 +165,7 @@ internal sealed class EntryJournal : IDisposable
         var length = BinaryPrimitives.ReadInt32LittleEndian(header);
         Require(_database, length > 0 && length <= _file.Length - offset - HeaderLength, "is cut short");
 
-        RowKey.MakeRoom(ref buffer, length);
+        RowKey.EnsureCapacity(ref buffer, length);
         var step = buffer.AsSpan(0, length);
         var hash = BinaryPrimitives.ReadUInt64LittleEndian(header[sizeof(uint)..]);
         Require(_database, _file.TryRead(step, offset + HeaderLength)

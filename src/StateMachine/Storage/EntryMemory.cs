@@ -12,66 +12,66 @@ namespace RaftCluster.StateMachine.Storage;
 internal sealed class EntryMemory(string folder, long budget) : IDisposable
 {
     /// <summary>Shorter values are never spilled, because a reference into a file would take more memory.</summary>
-    private const int Shortest = 128;
+    private const int MinSpilledLength = 128;
 
     /// <summary>
     /// A response may wait for a slow client, so values of this length also count against the budgets of later entries.
     /// </summary>
-    private const int LongAnswer = 64 << 10;
+    private const int LongResponseLength = 64 << 10;
 
     /// <summary>
     /// A file's disk space is freed only as a whole, so at this length later entries start a new file.
     /// </summary>
-    private const long LongestFileOfAnswers = 64 << 20;
+    private const long MaxResponseFileLength = 64 << 20;
 
     /// <summary>
     /// Force a collection after this many spilled bytes. Otherwise the arrays of spilled values would pile up to the
     /// heap limit.
     /// </summary>
-    private const long SpilledOfCollection = 32 << 20;
+    private const long SpilledBytesPerCollection = 32 << 20;
 
-    /// <summary>Only one call of <see cref="ReleaseAnswers"/> in so many collects garbage.</summary>
-    private const int ReleasesOfCollection = 8;
+    /// <summary>Only one call of <see cref="ReleaseResponses"/> in so many collects garbage.</summary>
+    private const int ReleasesPerCollection = 8;
 
     // Responses outlive their entry, so the garbage collector closes these files.
-    private readonly ConcurrentQueue<WeakReference<StoreFile>> _answerFiles = new();
-    private readonly List<(WeakReference<byte[]> Value, int Length)> _longAnswers = [];
-    private WeakReference<StoreFile>? _answers;
+    private readonly ConcurrentQueue<WeakReference<StoreFile>> _responseFiles = new();
+    private readonly List<(WeakReference<byte[]> Value, int Length)> _longResponses = [];
+    private WeakReference<StoreFile>? _responses;
     private StoreFile? _values;
-    private long _taken;
+    private long _reservedBytes;
     private long _spilled;
     private uint _releases;
 
     /// <summary>Counts bytes that the entry wants to keep in memory; false when they must go to a file.</summary>
-    public bool TryTake(int length)
+    public bool TryReserve(int length)
     {
-        _taken += length;
-        return _taken <= budget || length < Shortest;
+        _reservedBytes += length;
+        return _reservedBytes <= budget || length < MinSpilledLength;
     }
 
     /// <summary>Moves bytes to a file, until <see cref="Clear"/>.</summary>
     public ReadOnlyMemory<byte> Spill(ReadOnlySpan<byte> bytes) => Spill(_values ??= Create(), bytes);
 
     /// <summary>Retains bytes until <see cref="Clear"/>.</summary>
-    public ReadOnlyMemory<byte> Hold(ReadOnlyMemory<byte> bytes) => TryTake(bytes.Length) ? bytes : Spill(bytes.Span);
+    public ReadOnlyMemory<byte> Retain(ReadOnlyMemory<byte> bytes) => TryReserve(bytes.Length) ? bytes : Spill(bytes.Span);
 
     /// <summary>Retains bytes for as long as they are referenced.</summary>
-    public ReadOnlyMemory<byte> HoldForAnswer(ReadOnlyMemory<byte> bytes) =>
-        TryTake(bytes.Length) && (bytes.Length < LongAnswer || TryKeepLongAnswer(bytes))
+    public ReadOnlyMemory<byte> RetainForResponse(ReadOnlyMemory<byte> bytes) =>
+        TryReserve(bytes.Length) && (bytes.Length < LongResponseLength || TryRetainLongResponse(bytes))
             ? bytes
-            : Spill(FileOfAnswers(), bytes.Span);
+            : Spill(ResponseFile(), bytes.Span);
 
     /// <summary>
     /// Frees the disk space of responses that were sent. Called by one thread other than the applying one.
     /// </summary>
-    public void ReleaseAnswers()
+    public void ReleaseResponses()
     {
-        while (_answerFiles.TryPeek(out var oldest) && !oldest.TryGetTarget(out _))
+        while (_responseFiles.TryPeek(out var oldest) && !oldest.TryGetTarget(out _))
         {
-            _answerFiles.TryDequeue(out _);
+            _responseFiles.TryDequeue(out _);
         }
 
-        if (!_answerFiles.IsEmpty && ++_releases % ReleasesOfCollection == 0)
+        if (!_responseFiles.IsEmpty && ++_releases % ReleasesPerCollection == 0)
         {
             // An idle node would never collect by itself.
             GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
@@ -83,28 +83,28 @@ internal sealed class EntryMemory(string folder, long budget) : IDisposable
     {
         _values?.Dispose();
         _values = null;
-_taken = 0;
+_reservedBytes = 0;
     }
 
     public void Dispose() => _values?.Dispose();
 
-    private bool TryKeepLongAnswer(ReadOnlyMemory<byte> bytes)
+    private bool TryRetainLongResponse(ReadOnlyMemory<byte> bytes)
     {
-        _longAnswers.RemoveAll(static answer => !answer.Value.TryGetTarget(out _));
-        if (_longAnswers.Sum(static answer => (long)answer.Length) + bytes.Length > budget
+        _longResponses.RemoveAll(static response => !response.Value.TryGetTarget(out _));
+        if (_longResponses.Sum(static response => (long)response.Length) + bytes.Length > budget
             || !MemoryMarshal.TryGetArray(bytes, out var segment))
         {
             return false;
         }
 
-        _longAnswers.Add((new WeakReference<byte[]>(segment.Array!), bytes.Length));
+        _longResponses.Add((new WeakReference<byte[]>(segment.Array!), bytes.Length));
         return true;
     }
 
     private ReadOnlyMemory<byte> Spill(StoreFile file, ReadOnlySpan<byte> bytes)
     {
         _spilled += bytes.Length;
-        if (_spilled > SpilledOfCollection)
+        if (_spilled > SpilledBytesPerCollection)
         {
             _spilled = 0;
             GC.Collect();
@@ -113,12 +113,12 @@ _taken = 0;
         return SpilledBytes.Write(file, bytes);
     }
 
-    private StoreFile FileOfAnswers()
+    private StoreFile ResponseFile()
     {
-        if (_answers is null || !_answers.TryGetTarget(out var file) || file.Length >= LongestFileOfAnswers)
+        if (_responses is null || !_responses.TryGetTarget(out var file) || file.Length >= MaxResponseFileLength)
         {
-            _answers = new WeakReference<StoreFile>(file = Create());
-            _answerFiles.Enqueue(_answers);
+            _responses = new WeakReference<StoreFile>(file = Create());
+            _responseFiles.Enqueue(_responses);
         }
 
         return file;

@@ -8,26 +8,26 @@ namespace RaftCluster.StateMachine.Storage;
 internal sealed class FetchedRows(Database database)
 {
     /// <summary>The number of keys in one batched lookup.</summary>
-    private const int MostTogether = 32;
+    private const int BatchSize = 32;
 
     /// <summary>The memory for keys and records. Rows beyond it are searched for when they are needed.</summary>
-    private const int MostBytes = 512 << 10;
+    private const int MaxBytes = 512 << 10;
 
     private readonly PendingRows _rows = new();
-    private readonly Range[] _expected = new Range[MostTogether];
+    private readonly Range[] _expected = new Range[BatchSize];
     private byte[]? _bytes;
     private int _count;
     private int _used;
 
-    private byte[] Bytes => _bytes ??= GC.AllocateUninitializedArray<byte>(MostBytes);
+    private byte[] Bytes => _bytes ??= GC.AllocateUninitializedArray<byte>(MaxBytes);
 
     /// <summary>Queues a row for prefetching.</summary>
     public void Expect(ReadOnlySpan<byte> rowKey)
     {
-        if (Keep(rowKey) is { } place)
+        if (CopyToBuffer(rowKey) is { } keyRange)
         {
-            _expected[_count++] = place;
-            if (_count == MostTogether)
+            _expected[_count++] = keyRange;
+            if (_count == BatchSize)
             {
                 Fetch();
             }
@@ -46,9 +46,9 @@ internal sealed class FetchedRows(Database database)
     }
 
     /// <summary>Empties the buffer if it is more than half full, for the next transaction's rows.</summary>
-    public void MakeRoom()
+    public void ClearIfHalfFull()
     {
-        if (_used > MostBytes / 2)
+        if (_used > MaxBytes / 2)
         {
             Clear();
         }
@@ -76,9 +76,9 @@ _used = 0;
                 {
                     _rows.Set(Bytes.AsMemory(keys[at]), default);
                 }
-                else if (Keep(found[at].Bytes) is { } record)
+                else if (CopyToBuffer(found[at].Bytes) is { } record)
                 {
-                    _rows.Set(Bytes.AsMemory(keys[at]), new PendingRow(RowRecord.Read(Bytes.AsSpan(record)).Held, Bytes.AsMemory(record)));
+                    _rows.Set(Bytes.AsMemory(keys[at]), new PendingRow(RowRecord.Read(Bytes.AsSpan(record)).Metadata, Bytes.AsMemory(record)));
                 }
             }
         }
@@ -91,12 +91,12 @@ _used = 0;
         }
     }
 
-    private Range? Keep(ReadOnlySpan<byte> bytes)
+    private Range? CopyToBuffer(ReadOnlySpan<byte> bytes)
     {
         if (!bytes.TryCopyTo(Bytes.AsSpan(_used)))
         {
             // Rows this long would be read twice, so no more are fetched.
-            _used = MostBytes;
+            _used = MaxBytes;
             return null;
         }
 

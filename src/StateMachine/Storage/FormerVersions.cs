@@ -15,7 +15,7 @@ internal static class FormerVersions
     public const int Stride = 8;
 
     /// <summary>Longer rows go to <see cref="Family.History"/> too, because each step reads a whole record.</summary>
-    public const int LongestRow = 32 << 10;
+    public const int MaxRowLength = 32 << 10;
 
     /// <summary>
     /// Whether a replaced version belongs in this family. The last version before a row is deleted never does.
@@ -23,14 +23,14 @@ internal static class FormerVersions
     /// <param name="before">The version that is replaced.</param>
     /// <param name="after">The version that replaces it.</param>
     /// <param name="length">The length of the first one's key and value.</param>
-    public static bool Takes(in RowMetadata before, in RowMetadata after, int length) =>
+    public static bool Accepts(in RowMetadata before, in RowMetadata after, int length) =>
         before.Exists && after.Created == before.Created && after.Version == before.Version + 1
-        && before.Version % Stride != 0 && length <= LongestRow;
+        && before.Version % Stride != 0 && length <= MaxRowLength;
 
     /// <summary>Writes a key: the replacing revision:u64 (big-endian), then the row's key.</summary>
     public static ReadOnlySpan<byte> KeyOf(scoped ref byte[] memory, long replacedAt, scoped ReadOnlySpan<byte> rowKey)
     {
-        RowKey.MakeRoom(ref memory, sizeof(long) + rowKey.Length);
+        RowKey.EnsureCapacity(ref memory, sizeof(long) + rowKey.Length);
         BinaryPrimitives.WriteInt64BigEndian(memory, replacedAt);
         rowKey.CopyTo(memory.AsSpan(sizeof(long)));
         return memory.AsSpan(0, sizeof(long) + rowKey.Length);

@@ -9,7 +9,7 @@ internal sealed class Generation : IDisposable
     private readonly EntryBatch _batch;
     private readonly TableSizes _sizes;
     private readonly RowChanges _changes;
-    private readonly KeptRecords _kept;
+    private readonly OutcomeRecords _outcomes;
     private long _flushedAccess;
 
     private Generation(Database database, in AppliedPosition start, long floor)
@@ -23,8 +23,8 @@ internal sealed class Generation : IDisposable
         _sizes = TableSizes.Open(database, _batch, start.Revision, cleared);
         _changes = new RowChanges(database, _batch, Memory, _sizes, floor, cleared, start.Revision);
         Counts = new CountIndex(database, start.Revision);
-        _kept = new KeptRecords(database, _batch, Memory);
-        Application = new EntryApplication(_changes, _kept);
+        _outcomes = new OutcomeRecords(database, _batch, Memory);
+        Application = new EntryApplication(_changes, _outcomes);
         _flushedAccess = AccessChanges;
     }
 
@@ -52,21 +52,21 @@ internal sealed class Generation : IDisposable
     public RowChanges Changes => _changes;
 
     /// <summary>The outcomes stored under idempotency keys.</summary>
-    public KeptRecords Kept => _kept;
+    public OutcomeRecords Outcomes => _outcomes;
 
     private long AccessChanges => Application.TokenChanges + Application.LeaderlessChanges;
 
     /// <summary>Opens a folder.</summary>
     /// <exception cref="StorageException">It can't be used, a newer version of this code wrote it, or it is damaged.</exception>
-    public static Generation Open(string folder, RowStoreOptions options, OpenMode opening)
+    public static Generation Open(string folder, RowStoreOptions options, OpenMode mode)
     {
-        var database = Database.Open(folder, options, opening);
+        var database = Database.Open(folder, options, mode);
         try
         {
             EntryJournal.Recover(database);
-            if (opening == OpenMode.OrMake)
+            if (mode == OpenMode.OrMake)
             {
-                StoreFormat.CheckOrMake(database);
+                StoreFormat.CheckOrInitialize(database);
             }
             else
             {
@@ -87,12 +87,12 @@ internal sealed class Generation : IDisposable
     {
         Span<byte> record = stackalloc byte[MetaRecords.PositionLength];
         MetaRecords.WritePosition(record, position);
-        _kept.Complete();
+        _outcomes.Complete();
         _sizes.Complete(position.Revision);
         _batch.Put(Family.Meta, MetaRecords.AppliedKey, record);
         _batch.Write(StoreFormat.Of(_changes.UsesFormer, _changes.HasProgress));
         _changes.Accept(position.Revision);
-        _kept.Accept();
+        _outcomes.Accept();
         _sizes.Accept();
     }
 
@@ -103,7 +103,7 @@ internal sealed class Generation : IDisposable
     public void FlushAccessChanges()
     {
         // A flush that hits a full disk is fatal to the store, so in that case leave it to a later entry.
-        if (AccessChanges != _flushedAccess && Database.HasRoomToFlush())
+        if (AccessChanges != _flushedAccess && Database.HasSpaceToFlush())
         {
             Database.Flush();
             _flushedAccess = AccessChanges;
@@ -112,15 +112,15 @@ internal sealed class Generation : IDisposable
 
     /// <summary>Moves some rows of the oldest cleared range into the history. Called between entries.</summary>
     /// <inheritdoc cref="Settlement.Step"/>
-    public void Settle(bool withVersions, long most, out int rows) =>
-        _changes.Settled(
-            new Settlement(Database, _changes.Removed).Step(_changes.Cleared, withVersions, most, out rows));
+    public void Settle(bool withVersions, long max, out int rows) =>
+        _changes.OnSettled(
+            new Settlement(Database, _changes.Removed).Step(_changes.Cleared, withVersions, max, out rows));
 
     /// <summary>Resets the state of the current entry, whether or not it was written.</summary>
     public void Clear()
     {
         _changes.Clear();
-        _kept.Clear();
+        _outcomes.Clear();
         _sizes.Clear();
         Memory.Clear();
         _batch.Clear();

@@ -20,19 +20,19 @@ internal static class HistoryKey
         1 + FieldLimits.MaximumTableLength + (2 * FieldLimits.MaximumKeyLength) + 2 + RevisionLength;
 
     /// <summary>The maximum length of a row's history keys.</summary>
-    public static int RoomFor(ReadOnlySpan<byte> rowKey) =>
+    public static int MaxLengthFor(ReadOnlySpan<byte> rowKey) =>
         rowKey.Length <= RowKey.UsualLength ? UsualLength : rowKey.Length + rowKey.Count((byte)0) + 2 + RevisionLength;
 
     /// <summary>Writes a row's group into a buffer, growing the buffer if necessary.</summary>
     /// <returns>The group's length. The buffer has space for a revision after it.</returns>
     public static int WriteGroup(ref byte[] memory, ReadOnlySpan<byte> rowKey)
     {
-        RowKey.MakeRoom(ref memory, RoomFor(rowKey));
+        RowKey.EnsureCapacity(ref memory, MaxLengthFor(rowKey));
         return WriteGroup(memory, rowKey);
     }
 
     /// <summary>Writes a row's group.</summary>
-    /// <param name="target">At least <see cref="RoomFor"/> bytes.</param>
+    /// <param name="target">At least <see cref="MaxLengthFor"/> bytes.</param>
     /// <param name="rowKey">The row's key, as <see cref="RowKey"/> writes it.</param>
     /// <returns>Its length.</returns>
     public static int WriteGroup(Span<byte> target, ReadOnlySpan<byte> rowKey)
@@ -70,7 +70,7 @@ internal static class HistoryKey
     /// <summary>The bounds of the history keys of a range of rows.</summary>
     public static (byte[] From, byte[] To) Bounds(ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
     {
-        var bound = new byte[Math.Max(RoomFor(from), RoomFor(to))];
+        var bound = new byte[Math.Max(MaxLengthFor(from), MaxLengthFor(to))];
         var lower = bound[..WriteBound(bound, from)];
         return (lower, bound[..WriteBound(bound, to)]);
     }

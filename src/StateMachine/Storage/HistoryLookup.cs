@@ -11,7 +11,7 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
 {
     private Cursor? _cursor;
     private PinnedValue _pinned;
-    private byte[] _sought = [];
+    private byte[] _seekKey = [];
     private bool _disposed;
 
     /// <summary>The record that was found; valid until the next search.</summary>
@@ -22,30 +22,30 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
         get
         {
             ObjectDisposedException.ThrowIf(_disposed, this);
-            return _cursor ??= view.Walk(Family.History, [], end);
+            return _cursor ??= view.OpenCursor(Family.History, [], end);
         }
     }
 
     /// <summary>Finds the version of a row that was the newest at a revision; false when the row did not exist then.</summary>
     /// <param name="rowKey">The row's key.</param>
-    /// <param name="present">The row's current version, which is newer; none if the row has been removed.</param>
+    /// <param name="current">The row's current version, which is newer; none if the row has been removed.</param>
     /// <param name="revision">The revision.</param>
-    public bool FindAt(ReadOnlySpan<byte> rowKey, in RowMetadata present, long revision)
+    public bool FindAt(ReadOnlySpan<byte> rowKey, in RowMetadata current, long revision)
     {
-        if (FindFormer(rowKey, present, revision))
+        if (FindFormer(rowKey, current, revision))
         {
             return true;
         }
 
         Release();
-        var sought = HistoryKeyOf(rowKey, revision);
+        var seekKey = HistoryKeyOf(rowKey, revision);
         // Newer versions come first, so the first one from here on is the newest at the revision.
-        return History.AtOrAfter(sought) && IsOfRow(sought) && !RowRecord.Read(History.Value).IsTombstone;
+        return History.AtOrAfter(seekKey) && IsOfRow(seekKey) && !RowRecord.Read(History.Value).IsTombstone;
     }
 
     /// <summary>Finds the superseded version that a revision wrote.</summary>
-    public bool FindWritten(ReadOnlySpan<byte> rowKey, in RowMetadata present, long revision) =>
-        Pin(Family.History, HistoryKeyOf(rowKey, revision)) || FindFormer(rowKey, present, revision);
+    public bool FindWritten(ReadOnlySpan<byte> rowKey, in RowMetadata current, long revision) =>
+        Pin(Family.History, HistoryKeyOf(rowKey, revision)) || FindFormer(rowKey, current, revision);
 
     /// <summary>Finds the version that was written at one revision, and replaced or removed at another.</summary>
     public bool FindReplaced(ReadOnlySpan<byte> rowKey, long written, long replacedAt) =>
@@ -58,7 +58,7 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
         _cursor?.Dispose();
     }
 
-    private bool FindFormer(ReadOnlySpan<byte> rowKey, in RowMetadata present, long revision)
+    private bool FindFormer(ReadOnlySpan<byte> rowKey, in RowMetadata current, long revision)
     {
         if (!view.Database.UsesFormer)
         {
@@ -66,28 +66,28 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
         }
 
         // Most readers are one version behind, and so need no cursor.
-        var from = present;
-        if (StepBack(rowKey, ref from, revision, most: 1))
+        var from = current;
+        if (StepBack(rowKey, ref from, revision, maxSteps: 1))
         {
             return true;
         }
 
         // The bounds keep RocksDB from scanning the deleted versions of any number of other rows.
-        var sought = HistoryKeyOf(rowKey, revision);
-        using var newer = view.Walk(Family.History, HistoryKey.GroupOf(sought), sought);
-        from = newer.Last() ? RowRecord.Read(newer.Value).Held : from;
-        return StepBack(rowKey, ref from, revision, most: int.MaxValue);
+        var seekKey = HistoryKeyOf(rowKey, revision);
+        using var newer = view.OpenCursor(Family.History, HistoryKey.GroupOf(seekKey), seekKey);
+        from = newer.Last() ? RowRecord.Read(newer.Value).Metadata : from;
+        return StepBack(rowKey, ref from, revision, maxSteps: int.MaxValue);
     }
 
     /// <summary>
     /// Steps back through <see cref="Family.Former"/> until a version is old enough (true), or the next one is not in
     /// that family.
     /// </summary>
-    private bool StepBack(ReadOnlySpan<byte> rowKey, ref RowMetadata from, long revision, int most)
+    private bool StepBack(ReadOnlySpan<byte> rowKey, ref RowMetadata from, long revision, int maxSteps)
     {
-        for (; most > 0 && from.Version > 1 && from.Created <= revision && PinFormer(rowKey, from.Revision); most--)
+        for (; maxSteps > 0 && from.Version > 1 && from.Created <= revision && PinFormer(rowKey, from.Revision); maxSteps--)
         {
-            from = RowRecord.Read(_pinned.Bytes).Held;
+            from = RowRecord.Read(_pinned.Bytes).Metadata;
             if (from.Revision <= revision)
             {
                 return true;
@@ -99,13 +99,13 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
 
     private ReadOnlySpan<byte> HistoryKeyOf(ReadOnlySpan<byte> rowKey, long revision)
     {
-        var group = HistoryKey.WriteGroup(ref _sought, rowKey);
-        return _sought.AsSpan(0, HistoryKey.WriteRevision(_sought, group, revision));
+        var group = HistoryKey.WriteGroup(ref _seekKey, rowKey);
+        return _seekKey.AsSpan(0, HistoryKey.WriteRevision(_seekKey, group, revision));
     }
 
-    private bool IsOfRow(ReadOnlySpan<byte> sought) => HistoryKey.GroupOf(History.Key).SequenceEqual(HistoryKey.GroupOf(sought));
+    private bool IsOfRow(ReadOnlySpan<byte> seekKey) => HistoryKey.GroupOf(History.Key).SequenceEqual(HistoryKey.GroupOf(seekKey));
 
-    private bool PinFormer(ReadOnlySpan<byte> rowKey, long replacedAt) => Pin(Family.Former, FormerVersions.KeyOf(ref _sought, replacedAt, rowKey));
+    private bool PinFormer(ReadOnlySpan<byte> rowKey, long replacedAt) => Pin(Family.Former, FormerVersions.KeyOf(ref _seekKey, replacedAt, rowKey));
 
     private bool Pin(Family family, ReadOnlySpan<byte> key)
     {

@@ -70,9 +70,9 @@ public sealed class HistoryReplay : IDisposable
     /// <param name="record">The record, as the other store has it.</param>
     /// <param name="isAtEnd">Whether this store has caught up with the other one.</param>
     /// <exception cref="StorageException">The disk failed.</exception>
-    public void KeepProgress(byte[] name, ProgressPart part, ProgressRecord record, bool isAtEnd)
+    public void StoreProgress(byte[] name, ProgressPart part, ProgressRecord record, bool isAtEnd)
     {
-        _progress.Keep(name, part, record, isAtEnd);
+        _progress.Store(name, part, record, isAtEnd);
         Commit(Position);
     }
 
@@ -88,39 +88,39 @@ public sealed class HistoryReplay : IDisposable
     /// this store has not reached.
     /// </summary>
     /// <exception cref="StorageException">The disk failed.</exception>
-    public void Keep(in KeptOutcomeRecord kept)
+    public void StoreOutcome(in KeptOutcomeRecord outcome)
     {
-        if (KeptOutcome.Read(kept.Record.Span).Outcome.Revision > Position.Revision)
+        if (KeptOutcome.Read(outcome.Record.Span).Outcome.Revision > Position.Revision)
         {
             return;
         }
 
-        var records = _generation.Kept;
-var key = kept.Key.ToArray();
-        if (records.Find(key) is { } held)
+        var records = _generation.Outcomes;
+var key = outcome.Key.ToArray();
+        if (records.Find(key) is { } existing)
         {
-            if (held.AsSpan().SequenceEqual(kept.Record.Span))
+            if (existing.AsSpan().SequenceEqual(outcome.Record.Span))
             {
                 return;
             }
 
-            records.Forget(new KeptRecord(KeptOutcome.Read(held).Time, key, held.Length));
+            records.Forget(new KeptRecord(KeptOutcome.Read(existing).Time, key, existing.Length));
         }
 
-        records.Keep(key, kept.Time, kept.Record.ToArray());
+        records.Store(key, outcome.Time, outcome.Record.ToArray());
         Commit(Position);
     }
 
     /// <summary>
-    /// Removes the outcomes that sort before <paramref name="place"/> by time and key; all of them if it is null.
+    /// Removes the outcomes that sort before <paramref name="firstRetained"/> by time and key; all of them if it is null.
     /// </summary>
     /// <exception cref="StorageException">The disk failed.</exception>
-    public void ForgetBefore(KeptOutcomeRecord? place)
+    public void ForgetBefore(KeptOutcomeRecord? firstRetained)
     {
-        while (_generation.Kept.Oldest() is { } oldest
-            && (place is not { } first || (oldest.Time, 0).CompareTo((first.Time, first.Key.Span.SequenceCompareTo(oldest.Key))) < 0))
+        while (_generation.Outcomes.Oldest() is { } oldest
+            && (firstRetained is not { } first || (oldest.Time, 0).CompareTo((first.Time, first.Key.Span.SequenceCompareTo(oldest.Key))) < 0))
         {
-            _generation.Kept.Forget(oldest);
+            _generation.Outcomes.Forget(oldest);
             Commit(Position);
         }
     }

@@ -15,8 +15,8 @@ namespace RaftCluster.StateMachine.Storage;
 internal sealed class HistorySweep(Database database)
 {
     /// <summary>The batch size. A write of this size delays entries by a few milliseconds at most.</summary>
-    private const int MostInBatch = 512;
-    private const int MostBytesInBatch = 1 << 20;
+    private const int MaxInBatch = 512;
+    private const int MaxBytesInBatch = 1 << 20;
 
     private byte[] _rowKey = new byte[RowKey.UsualLength];
     private byte[] _historyKey = new byte[HistoryKey.UsualLength];
@@ -33,12 +33,12 @@ internal sealed class HistorySweep(Database database)
     /// <param name="cleared">
     /// The cleared ranges, whose rows must move into the history before they can be swept.
     /// </param>
-    /// <param name="most">
+    /// <param name="max">
     /// The approximate maximum number of versions and changes. A revision is always processed completely.
     /// </param>
     /// <param name="stop">Cancelled to end early.</param>
-    /// <returns>How many were removed; less than <paramref name="most"/> when there is no more.</returns>
-    public long Run(long floor, ClearedRanges cleared, long most, CancellationToken stop)
+    /// <returns>How many were removed; less than <paramref name="max"/> when there is no more.</returns>
+    public long Run(long floor, ClearedRanges cleared, long max, CancellationToken stop)
     {
         var removed = 0L;
         Span<byte> from = stackalloc byte[8];
@@ -47,13 +47,13 @@ internal sealed class HistorySweep(Database database)
         BinaryPrimitives.WriteInt64BigEndian(to, Math.Max(_next, floor));
         using var batch = new WriteBatch();
         using var cursor = new Cursor(database, Family.Changes, snapshot: 0, from, to);
-        for (var stands = cursor.First(); stands && removed < most && !stop.IsCancellationRequested; stands = cursor.Next())
+        for (var isValid = cursor.First(); isValid && removed < max && !stop.IsCancellationRequested; isValid = cursor.Next())
         {
             var revision = BinaryPrimitives.ReadInt64BigEndian(cursor.Key);
-            if (cleared.Has(revision))
+            if (cleared.Contains(revision))
             {
                 Write(batch);
-                return most;
+                return max;
             }
 
             removed += RemoveVersions(batch, revision, cursor.Value);
@@ -73,7 +73,7 @@ internal sealed class HistorySweep(Database database)
     /// </summary>
     /// <param name="floor">The oldest revision that can still be read; everything below is swept.</param>
     /// <param name="stop">Cancelled to end early.</param>
-    public void RunAt(long floor, CancellationToken stop)
+    public void RunAtFloor(long floor, CancellationToken stop)
     {
         Span<byte> from = stackalloc byte[8];
         Span<byte> to = stackalloc byte[8];
@@ -171,7 +171,7 @@ internal sealed class HistorySweep(Database database)
 
     private void WriteIfFull(WriteBatch batch)
     {
-        if (batch.Count >= MostInBatch || batch.Bytes.Length >= MostBytesInBatch)
+        if (batch.Count >= MaxInBatch || batch.Bytes.Length >= MaxBytesInBatch)
         {
             Write(batch);
         }

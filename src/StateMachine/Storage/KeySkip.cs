@@ -13,13 +13,13 @@ internal sealed class KeySkip : IDisposable
     private KeySkip(ReadView view, List<CountRun> cover)
     {
         _cover = cover;
-        _blocks = view.Walk(Family.Meta, CountRun.BlockPrefix, CountRun.Behind(CountRun.BlockPrefix));
+        _blocks = view.OpenCursor(Family.Meta, CountRun.BlockPrefix, CountRun.EndOfPrefix(CountRun.BlockPrefix));
     }
 
     /// <summary>Returns null if the runs do not reach the revision.</summary>
     public static KeySkip? TryOpen(ReadView view, long revision)
     {
-        using var runs = view.Walk(Family.Meta, CountRun.RunPrefix, CountRun.Behind(CountRun.RunPrefix));
+        using var runs = view.OpenCursor(Family.Meta, CountRun.RunPrefix, CountRun.EndOfPrefix(CountRun.RunPrefix));
         var cover = CountRun.Cover(runs, revision);
         return cover is [.., var last] && last.End >= revision ? new KeySkip(view, cover) : null;
     }

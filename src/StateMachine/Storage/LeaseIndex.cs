@@ -99,7 +99,7 @@ var to = new byte[LeaseLength];
         var keys = new SortedSet<byte[]>(ByBytes);
         using (var cursor = new Cursor(_database, Family.LeaseRows, snapshot: 0, from, to))
         {
-            for (var stands = cursor.First(); stands; stands = cursor.Next())
+            for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
             {
                 keys.Add(cursor.Key.ToArray());
             }
@@ -127,7 +127,7 @@ var to = new byte[LeaseLength];
         var keys = new SortedSet<byte[]>(ByBytes);
         using (var cursor = new Cursor(_database, Family.LeaseRows, snapshot: 0, [], []))
         {
-            for (var stands = cursor.First(); stands; stands = cursor.Next())
+            for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
             {
                 if (IsIn(table, range, cursor.Key))
                 {
@@ -151,7 +151,7 @@ var to = new byte[LeaseLength];
     public void Clear() => _pending.Clear();
 
     private static bool IsIn(ReadOnlySpan<byte> table, KeyRange range, ReadOnlySpan<byte> key) =>
-        RowKeyOf(key) is var rowKey && RowKey.TableOf(rowKey).SequenceEqual(table) && range.Has(RowKey.KeyOf(rowKey));
+        RowKeyOf(key) is var rowKey && RowKey.TableOf(rowKey).SequenceEqual(table) && range.Contains(RowKey.KeyOf(rowKey));
 
     private bool IsListed(byte[] key)
     {

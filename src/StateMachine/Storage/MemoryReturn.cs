@@ -13,7 +13,7 @@ public static class MemoryReturn
     /// Trim the native heap after this many bytes. Flushes and compactions leave holes of several times the bytes
     /// written.
     /// </summary>
-    private const long BytesOfTrim = 16 << 20;
+    private const long BytesPerTrim = 16 << 20;
 
     /// <summary>The request of a longer entry leaves arrays that only a full collection frees.</summary>
     private const long LongEntry = 64 << 10;
@@ -23,22 +23,22 @@ public static class MemoryReturn
 
     private const int LargeObjectHeap = 3;
 
-    private static readonly long _muchGarbage = MemoryPlan.OfProcess.Heap / 8;
+    private static readonly long _garbageThreshold = MemoryPlan.OfProcess.Heap / 8;
 
     private static readonly Lock _collecting = new();
 
-    private static long _heapLeft;
-    private static long _residentLeft;
+    private static long _heapAfterCollection;
+    private static long _residentAfterCollection;
     private static long _garbage;
     private static long _untrimmed;
-    private static long _largeObjectsLeft;
+    private static long _largeObjectsAfterCollection;
     private static long _allocatedAtBackground;
 
     /// <summary>
     /// Whether a full collection would pause all threads only briefly. That depends on the number of small objects, of
     /// which open requests can have millions. A leader that pauses for long loses its followers.
     /// </summary>
-    private static bool IsQuick
+    private static bool IsCollectionQuick
     {
         get
         {
@@ -58,21 +58,21 @@ public static class MemoryReturn
     /// <summary>Called after an entry was applied. Collects or trims if enough garbage has accumulated.</summary>
     /// <param name="length">Its length.</param>
     /// <param name="allocated">The bytes that applying it has allocated.</param>
-    internal static void After(int length, long allocated)
+    internal static void AfterEntry(int length, long allocated)
     {
-        var isDue = (allocated > _muchGarbage / 8 && Interlocked.Add(ref _garbage, allocated) > _muchGarbage)
-            || (length + allocated > LongEntry && NativeHeap.IsShort
-                && LargeObjects > Volatile.Read(ref _largeObjectsLeft) + (_muchGarbage / 2));
-        if (isDue && IsQuick)
+        var isDue = (allocated > _garbageThreshold / 8 && Interlocked.Add(ref _garbage, allocated) > _garbageThreshold)
+            || (length + allocated > LongEntry && NativeHeap.IsMemoryShort
+                && LargeObjects > Volatile.Read(ref _largeObjectsAfterCollection) + (_garbageThreshold / 2));
+        if (isDue && IsCollectionQuick)
         {
             Collect();
         }
-        else if (Interlocked.Add(ref _untrimmed, length + allocated) > BytesOfTrim)
+        else if (Interlocked.Add(ref _untrimmed, length + allocated) > BytesPerTrim)
         {
             Trim();
         }
 
-        WhenNearLimit(length + allocated);
+        CollectIfNearLimit(length + allocated);
     }
 
     /// <summary>
@@ -82,9 +82,9 @@ public static class MemoryReturn
     /// <param name="length">
     /// The length of a request body, a response or an entry. For short ones this does nothing.
     /// </param>
-    public static void WhenNearLimit(long length)
+    public static void CollectIfNearLimit(long length)
     {
-        if (length <= LongEntry || !NativeHeap.IsShort)
+        if (length <= LongEntry || !NativeHeap.IsMemoryShort)
         {
             return;
         }
@@ -92,16 +92,16 @@ public static class MemoryReturn
         lock (_collecting)
         {
             var resident = NativeHeap.ReadResident();
-            _residentLeft = Math.Min(_residentLeft, resident);
-            if (resident <= MostResident(_residentLeft, 8 * _muchGarbage))
+            _residentAfterCollection = Math.Min(_residentAfterCollection, resident);
+            if (resident <= MaxResident(_residentAfterCollection, 8 * _garbageThreshold))
             {
                 return;
             }
 
-            if (IsQuick || resident > CriticalResident(_residentLeft, 8 * _muchGarbage))
+            if (IsCollectionQuick || resident > CriticalResident(_residentAfterCollection, 8 * _garbageThreshold))
             {
                 Collect();
-                _residentLeft = NativeHeap.ReadResident();
+                _residentAfterCollection = NativeHeap.ReadResident();
             }
             else
             {
@@ -117,7 +117,7 @@ public static class MemoryReturn
     /// <param name="length">Its length.</param>
     public static void AfterRecord(long length)
     {
-        if (length <= LongEntry || !NativeHeap.IsShort)
+        if (length <= LongEntry || !NativeHeap.IsMemoryShort)
         {
             return;
         }
@@ -125,35 +125,35 @@ public static class MemoryReturn
         lock (_collecting)
         {
             var heap = GC.GetTotalMemory(forceFullCollection: false);
-            _heapLeft = Math.Min(_heapLeft, heap);
-            if (heap > MostHeap(_heapLeft, 8 * _muchGarbage))
+            _heapAfterCollection = Math.Min(_heapAfterCollection, heap);
+            if (heap > MaxHeap(_heapAfterCollection, 8 * _garbageThreshold))
             {
                 Collect();
-                _heapLeft = GC.GetTotalMemory(forceFullCollection: false);
+                _heapAfterCollection = GC.GetTotalMemory(forceFullCollection: false);
             }
         }
 
-        WhenNearLimit(length);
+        CollectIfNearLimit(length);
     }
 
     /// <summary>
     /// The heap size that triggers the next collection. Beyond half of the limit less garbage is allowed, because two
     /// stores and the program's code take the rest of a small container.
     /// </summary>
-    /// <param name="left">The heap size after the last collection.</param>
+    /// <param name="afterCollection">The heap size after the last collection.</param>
     /// <param name="limit">The heap's limit.</param>
-    internal static long MostHeap(long left, long limit) =>
-        Math.Clamp(limit / 2, left + (limit / 12), left + (limit / 4));
+    internal static long MaxHeap(long afterCollection, long limit) =>
+        Math.Clamp(limit / 2, afterCollection + (limit / 12), afterCollection + (limit / 4));
 
     /// <summary>The resident size that triggers the next collection: about 60 % of a container.</summary>
-    /// <param name="left">The resident size after the last collection.</param>
+    /// <param name="afterCollection">The resident size after the last collection.</param>
     /// <param name="limit">The heap's limit.</param>
-    internal static long MostResident(long left, long limit) => Math.Max(limit / 5 * 4, left + (limit / 12));
+    internal static long MaxResident(long afterCollection, long limit) => Math.Max(limit / 5 * 4, afterCollection + (limit / 12));
 
     /// <summary>The resident size above which even a long pause is acceptable: about 80 % of a container.</summary>
-    /// <param name="left">The resident size after the last collection.</param>
+    /// <param name="afterCollection">The resident size after the last collection.</param>
     /// <param name="limit">The heap's limit.</param>
-    internal static long CriticalResident(long left, long limit) => Math.Max(limit / 15 * 16, left + (limit / 12));
+    internal static long CriticalResident(long afterCollection, long limit) => Math.Max(limit / 15 * 16, afterCollection + (limit / 12));
 
     /// <summary>
     /// Starts a background collection, which frees garbage for reuse without pausing threads, so that the heap need not
@@ -162,7 +162,7 @@ public static class MemoryReturn
     private static void CollectInBackground()
     {
         var allocated = GC.GetTotalAllocatedBytes();
-        if (allocated > _allocatedAtBackground + _muchGarbage)
+        if (allocated > _allocatedAtBackground + _garbageThreshold)
         {
             _allocatedAtBackground = allocated;
             GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
@@ -174,7 +174,7 @@ public static class MemoryReturn
     {
         Volatile.Write(ref _garbage, 0);
         GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
-        Volatile.Write(ref _largeObjectsLeft, LargeObjects);
+        Volatile.Write(ref _largeObjectsAfterCollection, LargeObjects);
         Trim();
     }
 

@@ -6,7 +6,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// </summary>
 internal sealed class PendingRows
 {
-    private const int KeptCapacity = 4096;
+    private const int MaxRetainedCapacity = 4096;
 
     private static readonly Comparer<ReadOnlyMemory<byte>> Order =
         Comparer<ReadOnlyMemory<byte>>.Create(static (left, right) => left.Span.SequenceCompareTo(right.Span));
@@ -58,15 +58,15 @@ internal sealed class PendingRows
     {
         _inOrder = null;
         _rows.Clear();
-        if (_rows.Capacity > KeptCapacity)
+        if (_rows.Capacity > MaxRetainedCapacity)
         {
             // Shrink, because the cost of clearing depends on the capacity.
-            _rows.TrimExcess(KeptCapacity);
+            _rows.TrimExcess(MaxRetainedCapacity);
         }
     }
 }
 
 /// <summary>The state of a row within an entry.</summary>
-/// <param name="Held">Its metadata; none if it was removed.</param>
+/// <param name="Metadata">Its metadata; none if it was removed.</param>
 /// <param name="Record">Its record; empty when it was removed.</param>
-internal readonly record struct PendingRow(RowMetadata Held, ReadOnlyMemory<byte> Record);
+internal readonly record struct PendingRow(RowMetadata Metadata, ReadOnlyMemory<byte> Record);

@@ -44,12 +44,12 @@ internal sealed class ProgressReplay(RowChanges changes)
     }
 
     /// <summary>Stores a record from the backup's end, if it is valid at the replay's position.</summary>
-    public void Keep(byte[] name, ProgressPart part, ProgressRecord record, bool isAtEnd)
+    public void Store(byte[] name, ProgressPart part, ProgressRecord record, bool isAtEnd)
     {
         // Secrets change only together with the definition's row.
         var row = changes.Find(_definitions, name);
-        var holds = isAtEnd || (part == ProgressPart.Secrets && record.Written <= row.Revision);
-        if (holds && row.Created == record.Created)
+        var isValid = isAtEnd || (part == ProgressPart.Secrets && record.Written <= row.Revision);
+        if (isValid && row.Created == record.Created)
         {
             changes.SaveProgress(Encoding.UTF8.GetString(name), part, record);
         }

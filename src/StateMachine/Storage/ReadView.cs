@@ -37,7 +37,7 @@ internal sealed class ReadView
     /// <summary>The RocksDB read options for this snapshot.</summary>
     public nint ReadOptions { get; }
 
-    public Cursor Walk(Family family, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to) =>
+    public Cursor OpenCursor(Family family, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to) =>
         new(Database, family, _snapshot, from, to);
 
     /// <summary>Adds a reference; false if the view has been released, because a newer one replaced it.</summary>

@@ -14,15 +14,15 @@ internal sealed class RemovedKeys
     /// The minimum number of neighbouring samples for a rewrite. A scan skips the markers of fewer in about a
     /// millisecond.
     /// </summary>
-    private const int Many = 12;
+    private const int MinSamples = 12;
 
     /// <summary>
     /// The maximum distance between neighbouring samples. Markers that are further apart do not slow down scans.
     /// </summary>
-    private const long MostBytesBetween = Stride * 4096;
+    private const long MaxBytesBetween = Stride * 4096;
 
-    private const int MostSamples = 8192;
-    private const int LongestSample = 256;
+    private const int MaxSamples = 8192;
+    private const int MaxSampleLength = 256;
 
     private static readonly Comparer<byte[]> ByBytes =
         Comparer<byte[]>.Create(static (left, right) => left.AsSpan().SequenceCompareTo(right));
@@ -46,21 +46,21 @@ internal sealed class RemovedKeys
         _skipped = 0;
         lock (_gate)
         {
-            if (_samples.Count == MostSamples)
+            if (_samples.Count == MaxSamples)
             {
                 // Drop every other sample, so that the rest still covers all of a long range.
-                Keep(_samples.Where(static (_, at) => at % 2 == 0));
+                ReplaceSamples(_samples.Where(static (_, at) => at % 2 == 0));
             }
 
-            _samples.Enqueue(rowKey[..Math.Min(rowKey.Length, LongestSample)].ToArray());
-            _hasNew = _samples.Count >= Many;
+            _samples.Enqueue(rowKey[..Math.Min(rowKey.Length, MaxSampleLength)].ToArray());
+            _hasNew = _samples.Count >= MinSamples;
         }
     }
 
     /// <summary>Removes and returns a key range that is dense with markers; null if there is none.</summary>
     /// <param name="bytesBetween">About how many bytes of files lie between two keys.</param>
-    /// <param name="room">How many bytes of files may be rewritten.</param>
-    public (byte[] First, byte[] Last)? Take(Func<byte[], byte[], long> bytesBetween, long room)
+    /// <param name="maxBytes">How many bytes of files may be rewritten.</param>
+    public (byte[] First, byte[] Last)? Take(Func<byte[], byte[], long> bytesBetween, long maxBytes)
     {
         byte[][] keys;
         lock (_gate)
@@ -72,8 +72,8 @@ _hasNew = false;
         Array.Sort(keys, ByBytes);
         for (var first = 0; first < keys.Length;)
         {
-            var end = EndOfRun(keys, first, bytesBetween, room);
-            if (end - first >= Many)
+            var end = EndOfRun(keys, first, bytesBetween, maxBytes);
+            if (end - first >= MinSamples)
             {
                 Forget(keys[first], keys[end - 1]);
                 return (keys[first], keys[end - 1]);
@@ -85,14 +85,14 @@ _hasNew = false;
         return null;
     }
 
-    private static int EndOfRun(byte[][] keys, int first, Func<byte[], byte[], long> bytesBetween, long room)
+    private static int EndOfRun(byte[][] keys, int first, Func<byte[], byte[], long> bytesBetween, long maxBytes)
     {
         var end = first + 1;
         for (; end < keys.Length; end++)
         {
             var bytes = bytesBetween(keys[end - 1], keys[end]);
-            room -= bytes;
-            if (bytes > MostBytesBetween || room < 0)
+            maxBytes -= bytes;
+            if (bytes > MaxBytesBetween || maxBytes < 0)
             {
                 break;
             }
@@ -105,12 +105,12 @@ _hasNew = false;
     {
         lock (_gate)
         {
-            Keep(_samples.Where(key => ByBytes.Compare(key, first) < 0 || ByBytes.Compare(key, last) > 0));
-            _hasNew = _samples.Count >= Many;
+            ReplaceSamples(_samples.Where(key => ByBytes.Compare(key, first) < 0 || ByBytes.Compare(key, last) > 0));
+            _hasNew = _samples.Count >= MinSamples;
         }
     }
 
-    private void Keep(IEnumerable<byte[]> samples)
+    private void ReplaceSamples(IEnumerable<byte[]> samples)
     {
         var kept = samples.ToList();
         _samples.Clear();

@@ -5,7 +5,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// <content>Clearing a range. Its rows stay in place, hidden, until they are moved to the history.</content>
 internal sealed partial class RowChanges
 {
-    private ClearedRanges _written = cleared;
+    private ClearedRanges _storedCleared = cleared;
 
     /// <summary>The cleared ranges whose rows have not yet moved to the history.</summary>
     public ClearedRanges Cleared { get; private set; } = cleared;
@@ -20,31 +20,31 @@ internal sealed partial class RowChanges
 
         // This entry has earlier changes that no view has yet, so scan through the pending rows.
         var size = default(TableSize);
-        using var walk = Walk(Encoding.UTF8.GetBytes(table), range.Start.Span, range.End.Span, descending: false);
-        while (walk.Next())
+        using var iterator = Scan(Encoding.UTF8.GetBytes(table), range.Start.Span, range.End.Span, descending: false);
+        while (iterator.Next())
         {
-            size += new TableSize(1, walk.Key.Length + walk.Value.Length);
+            size += new TableSize(1, iterator.Key.Length + iterator.Value.Length);
         }
 
         return size;
     }
 
-    public long? CountAtOnce(string table, KeyRange range)
+    public long? CountFromIndex(string table, KeyRange range)
     {
-        if (Cleared != _written)
+        if (Cleared != _storedCleared)
         {
             return null;
         }
 
         var before = new AppliedPosition { Revision = _revision };
         using var rows = new RowReader(new ReadView(database, before, Math.Min(Floor, _revision), Cleared));
-        var count = rows.CountAtOnce(table, range, _revision);
+        var count = rows.CountFromIndex(table, range, _revision);
         var (from, to) = RowKey.Range(Encoding.UTF8.GetBytes(table), range);
         var changed = new List<ReadOnlyMemory<byte>>();
         _pending.AddKeysBetween(changed, from, to);
         foreach (var key in changed)
         {
-            var exists = _pending.TryGet(key.Span, out var row) && row.Held.Exists;
+            var exists = _pending.TryGet(key.Span, out var row) && row.Metadata.Exists;
             var existed = rows.Get(table, RowKey.KeyOf(key.Span), _revision) is not null;
             count += (exists ? 1 : 0) - (existed ? 1 : 0);
         }
@@ -66,12 +66,12 @@ internal sealed partial class RowChanges
     }
 
     /// <summary>Called between entries, after some cleared rows have moved to the history.</summary>
-    public void Settled(ClearedRanges left) => Cleared = _written = left;
+    public void OnSettled(ClearedRanges remaining) => Cleared = _storedCleared = remaining;
 
     /// <summary>
     /// If the found row belongs to a cleared range, moves it to the history now and reports it as absent.
     /// </summary>
-    private RowMetadata Settle(ReadOnlySpan<byte> rowKey)
+    private RowMetadata SettleIfCleared(ReadOnlySpan<byte> rowKey)
     {
         if (!_found.Exists || Cleared.RevisionOf(rowKey, _found.Revision) is not (> 0 and var removed))
         {

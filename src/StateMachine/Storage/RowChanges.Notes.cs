@@ -24,11 +24,11 @@ internal sealed partial class RowChanges
         {
             Span<byte> note = stackalloc byte[sizeof(long)];
             BinaryPrimitives.WriteInt64LittleEndian(note, value);
-            Note(Notes.IdOffset, note);
+            WriteNote(Notes.IdOffset, note);
             _idOffset = value;
         }
     }
 
-    public void Note(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value) =>
+    public void WriteNote(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value) =>
         batch.Put(Family.Meta, [.. MetaRecords.NotePrefix, .. name], value);
 }

@@ -55,9 +55,9 @@ internal sealed partial class RowChanges(
 
     public TableSize SizeOf(ReadOnlySpan<byte> table) => sizes.Of(table);
 
-    public ReadOnlyMemory<byte> Hold(ReadOnlyMemory<byte> bytes) => memory.Hold(bytes);
+    public ReadOnlyMemory<byte> Retain(ReadOnlyMemory<byte> bytes) => memory.Retain(bytes);
 
-    public ReadOnlyMemory<byte> HoldForAnswer(ReadOnlyMemory<byte> bytes) => memory.HoldForAnswer(bytes);
+    public ReadOnlyMemory<byte> RetainForResponse(ReadOnlyMemory<byte> bytes) => memory.RetainForResponse(bytes);
 
     public void UseNewestFormat()
     {
@@ -79,7 +79,7 @@ _hasExpected = false;
         Release();
         if (!_hasExpected)
         {
-            _fetched.MakeRoom();
+            _fetched.ClearIfHalfFull();
             _hasExpected = true;
         }
 
@@ -96,31 +96,31 @@ _hasExpected = false;
         Release();
         _keyLength = RowKey.Write(ref _key, table, key);
         var rowKey = _key.AsSpan(0, _keyLength);
-        _found = Look(rowKey);
-        return Cleared.Any ? Settle(rowKey) : _found;
+        _found = LookUp(rowKey);
+        return Cleared.Any ? SettleIfCleared(rowKey) : _found;
     }
 
-    private RowMetadata Look(ReadOnlySpan<byte> rowKey)
+    private RowMetadata LookUp(ReadOnlySpan<byte> rowKey)
     {
         if (_pending.TryGet(rowKey, out var pending))
         {
             _copied = pending.Record;
-            return pending.Held;
+            return pending.Metadata;
         }
 
-        if (_hot.TryGet(rowKey, out var held, out _copied))
+        if (_hot.TryGet(rowKey, out var metadata, out _copied))
         {
-            return held;
+            return metadata;
         }
 
         if (_fetched.TryGet(rowKey, out var fetched))
         {
             _copied = fetched.Record;
-            return fetched.Held;
+            return fetched.Metadata;
         }
 
         _stored = database.Get(Family.Rows, rowKey);
-        return _stored.Found ? RowRecord.Read(_stored.Bytes).Held : RowMetadata.None;
+        return _stored.Found ? RowRecord.Read(_stored.Bytes).Metadata : RowMetadata.None;
     }
 
     public void Write(in RowMetadata after, ReadOnlySpan<byte> contentType, ReadOnlySpan<byte> value)
@@ -130,7 +130,7 @@ _hasExpected = false;
         sizes.Change(
             RowKey.TableOf(rowKey),
             before < 0 ? new TableSize(1, RowKey.KeyOf(rowKey).Length + value.Length) : new TableSize(0, value.Length - before));
-        if (_usesFormer && FormerVersions.Takes(_found, after, rowKey.Length + before))
+        if (_usesFormer && FormerVersions.Accepts(_found, after, rowKey.Length + before))
         {
             batch.Put(Family.Former, FormerVersions.KeyOf(ref _historyKey, after.Revision, rowKey), FoundRecord);
         }
@@ -140,11 +140,11 @@ _hasExpected = false;
         }
 
         var length = RowRecord.LengthOf(after, contentType, value);
-        var fits = memory.TryTake(length);
-        var record = fits ? _arena.Take(length) : GC.AllocateUninitializedArray<byte>(length);
+        var fits = memory.TryReserve(length);
+        var record = fits ? _arena.Allocate(length) : GC.AllocateUninitializedArray<byte>(length);
         RowRecord.Write(record.Span, after, contentType, value);
         batch.Put(Family.Rows, rowKey, record.Span);
-        Remember(rowKey, new PendingRow(after, fits || _isLast ? record : memory.Spill(record.Span)));
+        AddPending(rowKey, new PendingRow(after, fits || _isLast ? record : memory.Spill(record.Span)));
 
         // Release the found row first, because updating the cache overwrites its copy.
         Release();
@@ -154,27 +154,27 @@ _hasExpected = false;
 
     public void Remove(long revision) => Remove(_key.AsSpan(0, _keyLength), _found, FoundRecord, revision);
 
-    public IRowWalk Walk(
+    public IRowIterator Scan(
         ReadOnlySpan<byte> table, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool descending) =>
-        new StoredWalk(database, _pending, Cleared, table, start, end, descending);
+        new EntryRowIterator(database, _pending, Cleared, table, start, end, descending);
 
     public List<RowId> RowsOfLease(long lease) => _leases.RowsOf(lease);
 
     public long CountOfLease(long lease) => _leases.CountOf(lease);
 
-    public void List(long lease, in RowId row, bool listed) => _leases.Set(lease, row, listed);
+    public void SetListed(long lease, in RowId row, bool listed) => _leases.Set(lease, row, listed);
 
     public long RemoveRange(
         ReadOnlySpan<byte> table, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, long revision, ChangeList changes)
     {
         var count = 0L;
-        using var walk = new StoredWalk(database, _pending, Cleared, table, start, end, descending: false);
-        for (; walk.Next(); count++)
+        using var iterator = new EntryRowIterator(database, _pending, Cleared, table, start, end, descending: false);
+        for (; iterator.Next(); count++)
         {
-            var held = walk.Held;
-            Invariant.Holds(held.Lease == 0, "rows on leases are removed one by one");
-            changes.Deleted(held, table, walk.Key);
-            Remove(walk.StoredKey, held, walk.Record, revision);
+            var metadata = iterator.Metadata;
+            Invariant.Holds(metadata.Lease == 0, "rows on leases are removed one by one");
+            changes.AddDelete(metadata, table, iterator.Key);
+            Remove(iterator.StoredKey, metadata, iterator.Record, revision);
         }
 
         return count;
@@ -191,7 +191,7 @@ _hasExpected = false;
         }
     }
 
-    public void Log(long revision, ReadOnlySpan<byte> record)
+    public void AppendToChangeLog(long revision, ReadOnlySpan<byte> record)
     {
         Span<byte> key = stackalloc byte[8];
         BinaryPrimitives.WriteInt64BigEndian(key, revision);
@@ -209,7 +209,7 @@ _hasExpected = false;
     public void Accept(long revision) 
 {
 _isHotAhead = false;
-_written = Cleared;
+_storedCleared = Cleared;
 _revision = revision;
 database.UsesFormer = _usesFormer;
 }
@@ -224,7 +224,7 @@ database.UsesFormer = _usesFormer;
             _isHotAhead = false;
         }
 
-        Cleared = _written;
+        Cleared = _storedCleared;
 _usesFormer = database.UsesFormer;
         _pending.Clear();
         _fetched.Clear();
@@ -234,15 +234,15 @@ _usesFormer = database.UsesFormer;
 
     public void Dispose() => Release();
 
-    private void Remove(ReadOnlySpan<byte> rowKey, in RowMetadata held, ReadOnlySpan<byte> record, long revision)
+    private void Remove(ReadOnlySpan<byte> rowKey, in RowMetadata metadata, ReadOnlySpan<byte> record, long revision)
     {
-        Invariant.Holds(held.Exists, "what is removed exists");
+        Invariant.Holds(metadata.Exists, "what is removed exists");
         var size = TableSizes.Of(rowKey, record);
         sizes.Change(RowKey.TableOf(rowKey), new TableSize(-size.Rows, -size.Bytes));
-        PutTombstone(Supersede(rowKey, held, record), revision);
+        PutTombstone(Supersede(rowKey, metadata, record), revision);
         batch.Delete(Family.Rows, rowKey);
         Removed.Add(rowKey);
-        Remember(rowKey, default);
+        AddPending(rowKey, default);
         _isHotAhead = true;
         _hot.Remove(rowKey);
     }
@@ -256,16 +256,16 @@ _usesFormer = database.UsesFormer;
 
     /// <summary>Moves the current version, if any, unchanged into the history.</summary>
     /// <returns>The length of the row's group in the history key's buffer; 0 when there was none.</returns>
-    private int Supersede(ReadOnlySpan<byte> rowKey, in RowMetadata held, ReadOnlySpan<byte> record)
+    private int Supersede(ReadOnlySpan<byte> rowKey, in RowMetadata metadata, ReadOnlySpan<byte> record)
     {
-        if (!held.Exists)
+        if (!metadata.Exists)
         {
             return 0;
         }
 
         var group = HistoryKey.WriteGroup(ref _historyKey, rowKey);
-        var length = HistoryKey.WriteRevision(_historyKey, group, held.Revision);
-        if (held.Revision <= _revision)
+        var length = HistoryKey.WriteRevision(_historyKey, group, metadata.Revision);
+        if (metadata.Revision <= _revision)
         {
             batch.PutStoredVersion(_historyKey.AsSpan(0, length), rowKey, record);
         }
@@ -277,13 +277,13 @@ _usesFormer = database.UsesFormer;
         return group;
     }
 
-    private void Remember(ReadOnlySpan<byte> rowKey, in PendingRow row)
+    private void AddPending(ReadOnlySpan<byte> rowKey, in PendingRow row)
     {
         if (!_isLast)
         {
-            var kept = _arena.Take(rowKey.Length);
-            rowKey.CopyTo(kept.Span);
-            _pending.Set(kept, row);
+            var keyCopy = _arena.Allocate(rowKey.Length);
+            rowKey.CopyTo(keyCopy.Span);
+            _pending.Set(keyCopy, row);
         }
     }
 

@@ -47,18 +47,18 @@ internal static class RowKey
 
     /// <summary>Writes a row key into a buffer, growing the buffer if necessary.</summary>
     /// <returns>Its length.</returns>
-    public static int Write(ref byte[] memory, ReadOnlySpan<byte> table, ReadOnlySpan<byte> key)
+    public static int Write(ref byte[] buffer, ReadOnlySpan<byte> table, ReadOnlySpan<byte> key)
     {
-        MakeRoom(ref memory, 1 + table.Length + key.Length);
-        return Write(memory, table, key);
+        EnsureCapacity(ref buffer, 1 + table.Length + key.Length);
+        return Write(buffer, table, key);
     }
 
     /// <summary>Grows a buffer if it is too short, preserving its content.</summary>
-    public static void MakeRoom(ref byte[] memory, int length)
+    public static void EnsureCapacity(ref byte[] buffer, int length)
     {
-        if (memory.Length < length)
+        if (buffer.Length < length)
         {
-            Array.Resize(ref memory, length);
+            Array.Resize(ref buffer, length);
         }
     }
 

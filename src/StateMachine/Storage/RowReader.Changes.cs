@@ -5,13 +5,13 @@ namespace RaftCluster.StateMachine.Storage;
 /// <summary>The change log, and the tables.</summary>
 internal sealed partial class RowReader
 {
-    public IChangeWalk Changes(ChangePlace from)
+    public IChangeIterator Changes(ChangePlace from)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         Invariant.Holds(from.Revision >= view.Floor, "changes that are read have not been compacted");
-        var walk = new ChangeWalk(view, from) { Rows = this };
-        (_walks ??= []).Add(walk);
-        return walk;
+        var iterator = new ChangeIterator(view, from) { Rows = this };
+        (_iterators ??= []).Add(iterator);
+        return iterator;
     }
 
     public IReadOnlyList<string> Tables()
@@ -27,16 +27,16 @@ internal sealed partial class RowReader
     /// <summary>Collects the tables' prefixes with one seek for each table.</summary>
     private void Collect(Family family, SortedSet<byte[]> tables)
     {
-        Span<byte> sought = stackalloc byte[RowKey.MaximumPrefixLength];
-        using var cursor = view.Walk(family, [], []);
-        for (var stands = cursor.First(); stands;)
+        Span<byte> seekKey = stackalloc byte[RowKey.MaximumPrefixLength];
+        using var cursor = view.OpenCursor(family, [], []);
+        for (var isValid = cursor.First(); isValid;)
         {
             var prefix = cursor.Key[..(1 + cursor.Key[0])];
             tables.Add(prefix.ToArray());
-            prefix.CopyTo(sought);
-            var beyond = sought[..prefix.Length];
+            prefix.CopyTo(seekKey);
+            var beyond = seekKey[..prefix.Length];
             RowKey.MakeSuccessor(beyond);
-            stands = cursor.AtOrAfter(beyond);
+            isValid = cursor.AtOrAfter(beyond);
         }
     }
 }

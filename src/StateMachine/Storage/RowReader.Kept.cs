@@ -5,35 +5,35 @@ namespace RaftCluster.StateMachine.Storage;
 /// <summary>The outcomes stored under idempotency keys.</summary>
 internal sealed partial class RowReader
 {
-    public IEnumerable<KeptOutcomeRecord> KeptSince(long time)
+    public IEnumerable<KeptOutcomeRecord> OutcomesStoredSince(long time)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
-        return WalkKept(time);
+        return ScanOutcomes(time);
     }
 
-    public byte[]? KeptUnder(string key)
+    public byte[]? FindOutcomeRecord(string key)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         using var stored = view.Database.Get(
-            Family.Keys, KeptRecords.KeyOf(System.Text.Encoding.UTF8.GetBytes(key)), view.ReadOptions);
+            Family.Keys, OutcomeRecords.KeyOf(System.Text.Encoding.UTF8.GetBytes(key)), view.ReadOptions);
         return stored.Found ? stored.Bytes.ToArray() : null;
     }
 
-    private IEnumerable<KeptOutcomeRecord> WalkKept(long time)
+    private IEnumerable<KeptOutcomeRecord> ScanOutcomes(long time)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
-        var cursor = view.Walk(Family.Keys, KeptRecords.OrderOf(time, []), KeptRecords.EndOfOrder);
-        (_walks ??= []).Add(cursor);
+        var cursor = view.OpenCursor(Family.Keys, OutcomeRecords.TimeIndexKeyOf(time, []), OutcomeRecords.EndOfTimeIndex);
+        (_iterators ??= []).Add(cursor);
         try
         {
-            for (var stands = cursor.First(); stands; stands = cursor.Next())
+            for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
             {
                 yield return Read(cursor);
             }
         }
         finally
         {
-            _walks.Remove(cursor);
+            _iterators.Remove(cursor);
             cursor.Dispose();
         }
     }
@@ -42,7 +42,7 @@ internal sealed partial class RowReader
     {
         var time = BinaryPrimitives.ReadInt64BigEndian(cursor.Key[1..]);
 var key = cursor.Key[(1 + sizeof(long))..].ToArray();
-        using var stored = view.Database.Get(Family.Keys, KeptRecords.KeyOf(key), view.ReadOptions);
+        using var stored = view.Database.Get(Family.Keys, OutcomeRecords.KeyOf(key), view.ReadOptions);
         Invariant.Holds(stored.Found, "what the order of the kept outcomes names is kept");
         return new KeptOutcomeRecord(time, key, stored.Bytes.ToArray());
     }

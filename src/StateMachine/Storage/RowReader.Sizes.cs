@@ -6,14 +6,14 @@ namespace RaftCluster.StateMachine.Storage;
 internal sealed partial class RowReader
 {
     /// <summary>A known size that is older than this many revisions is counted again.</summary>
-    private const long MostSince = 100_000;
+    private const long MaxKnownSizeAge = 100_000;
 
     /// <summary>Up to this many rows, or bytes of values, a scan is faster than the count index.</summary>
     private const int FewRows = 32;
 
     private const int FewBytes = 32 << 10;
 
-    public long? CountAtOnce(string table, KeyRange range, long revision)
+    public long? CountFromIndex(string table, KeyRange range, long revision)
     {
         Check(revision);
         if (IsEmpty(range) || revision == 0)
@@ -44,7 +44,7 @@ internal sealed partial class RowReader
         return record.Found ? MetaRecords.ReadSize(record.Bytes) : default;
     }
 
-    public TableSize SizeOf(string table, KeyRange range, long mostRows, KnownSize known)
+    public TableSize SizeOf(string table, KeyRange range, long maxRows, KnownSize known)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         if (IsEmpty(range))
@@ -57,61 +57,61 @@ if (range is { Start.IsEmpty: true, End.IsEmpty: true })
 return SizeOf(table);
 }
 
-return (known.Revision > 0 ? GoOn(table, range, known) : null) ?? Add(table, range, mostRows);
+return (known.Revision > 0 ? UpdateKnownSize(table, range, known) : null) ?? SumByScan(table, range, maxRows);
     }
 
-    public long MemoryToRemove(string table, KeyRange range, bool together, long most)
+    public long MemoryToRemove(string table, KeyRange range, bool isClearing, long max)
     {
         // For most tables, an upper bound for the whole table is small enough to skip the scan.
         var all = SizeOf(table);
         var bound = (all.Rows * RemovalMemory.OfLeasedRow(0)) + RemovalMemory.OfLeasedRow(all.Bytes);
-        if (IsEmpty(range) || bound <= most / Transaction.MaximumOperations)
+        if (IsEmpty(range) || bound <= max / Transaction.MaximumOperations)
         {
             return 0;
         }
 
-        return together ? MemoryOfLeasedRows(table, range, most) : MemoryOfRows(table, range, most);
+        return isClearing ? MemoryOfLeasedRows(table, range, max) : MemoryOfRows(table, range, max);
     }
 
     private long? CountFew(string table, KeyRange range)
     {
-        using var walk = Open(table, range, view.Position.Revision, descending: false);
+        using var iterator = Open(table, range, view.Position.Revision, descending: false);
         for (var (rows, bytes) = (0, 0L); rows <= FewRows && bytes <= FewBytes; rows++)
         {
-            if (!walk.Next())
+            if (!iterator.Next())
             {
                 return rows;
             }
 
-            bytes += walk.Record.Value.Length;
+            bytes += iterator.Record.Value.Length;
         }
 
         return null;
     }
 
-    private long MemoryOfRows(string table, KeyRange range, long most)
+    private long MemoryOfRows(string table, KeyRange range, long max)
     {
         var sum = 0L;
-        using var walk = Open(table, range, view.Position.Revision, descending: false);
-        while (sum <= most && walk.Next())
+        using var iterator = Open(table, range, view.Position.Revision, descending: false);
+        while (sum <= max && iterator.Next())
         {
-            sum += walk.Record.Held.Lease > 0
-                ? RemovalMemory.OfLeasedRow(walk.Key.Length)
-                : RemovalMemory.OfRow(walk.Key.Length);
+            sum += iterator.Record.Metadata.Lease > 0
+                ? RemovalMemory.OfLeasedRow(iterator.Key.Length)
+                : RemovalMemory.OfRow(iterator.Key.Length);
         }
 
         return sum;
     }
 
-    private long MemoryOfLeasedRows(string table, KeyRange range, long most)
+    private long MemoryOfLeasedRows(string table, KeyRange range, long max)
     {
         var sum = 0L;
 var name = Encoding.UTF8.GetBytes(table);
-        using var cursor = view.Walk(Family.LeaseRows, [], []);
-        for (var stands = cursor.First(); stands && sum <= most; stands = cursor.Next())
+        using var cursor = view.OpenCursor(Family.LeaseRows, [], []);
+        for (var isValid = cursor.First(); isValid && sum <= max; isValid = cursor.Next())
         {
             var rowKey = LeaseIndex.RowKeyOf(cursor.Key);
-            if (RowKey.TableOf(rowKey).SequenceEqual(name) && range.Has(RowKey.KeyOf(rowKey)))
+            if (RowKey.TableOf(rowKey).SequenceEqual(name) && range.Contains(RowKey.KeyOf(rowKey)))
             {
                 sum += RemovalMemory.OfLeasedRow(RowKey.KeyOf(rowKey).Length);
             }
@@ -122,23 +122,23 @@ var name = Encoding.UTF8.GetBytes(table);
 
     private static TableSize SizeOf(Row? row) => row is null ? default : new TableSize(1, row.Key.Length + row.Value.Length);
 
-    private TableSize Add(string table, KeyRange range, long mostRows)
+    private TableSize SumByScan(string table, KeyRange range, long maxRows)
     {
         var size = default(TableSize);
-        using var walk = Open(table, range, view.Position.Revision, descending: false);
-        while (size.Rows < mostRows && walk.Next())
+        using var iterator = Open(table, range, view.Position.Revision, descending: false);
+        while (size.Rows < maxRows && iterator.Next())
         {
-            size += new TableSize(1, walk.Key.Length + walk.Record.Value.Length);
+            size += new TableSize(1, iterator.Key.Length + iterator.Record.Value.Length);
         }
 
         return size;
     }
 
     /// <summary>Updates an earlier size with the changes since; null if that is not possible.</summary>
-    private TableSize? GoOn(string table, KeyRange range, KnownSize known)
+    private TableSize? UpdateKnownSize(string table, KeyRange range, KnownSize known)
     {
         var now = view.Position.Revision;
-        if (known.Revision < view.Floor || known.Revision > now || now - known.Revision > MostSince)
+        if (known.Revision < view.Floor || known.Revision > now || now - known.Revision > MaxKnownSizeAge)
         {
             return null;
         }
@@ -146,22 +146,22 @@ var name = Encoding.UTF8.GetBytes(table);
         var size = known.Size;
 var name = Encoding.UTF8.GetBytes(table);
         var seen = new HashSet<ReadOnlyMemory<byte>>(KeysByBytes.Instance);
-        using var walk = new ChangeWalk(view, new ChangePlace(known.Revision + 1)) { ShowsRanges = true };
-        while (walk.NextTransaction())
+        using var iterator = new ChangeIterator(view, new ChangePlace(known.Revision + 1)) { ShowsRanges = true };
+        while (iterator.NextTransaction())
         {
-            while (walk.NextChange())
+            while (iterator.NextChange())
             {
-                if (!walk.Table.SequenceEqual(name))
+                if (!iterator.Table.SequenceEqual(name))
                 {
                     continue;
                 }
 
-                if (walk.Kind == ChangeOperation.Clear)
+                if (iterator.Kind == ChangeOperation.Clear)
                 {
                     return null;
                 }
 
-                if (range.Has(walk.Key) && walk.Key.ToArray() is var key && seen.Add(key))
+                if (range.Contains(iterator.Key) && iterator.Key.ToArray() is var key && seen.Add(key))
                 {
                     var before = SizeOf(Get(table, key, known.Revision));
 var after = SizeOf(Get(table, key, now));

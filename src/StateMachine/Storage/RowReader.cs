@@ -8,7 +8,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// </summary>
 internal sealed partial class RowReader(ReadView view) : IRowReader
 {
-    private List<IDisposable>? _walks;
+    private List<IDisposable>? _iterators;
     private HistoryLookup? _history;
     private bool _disposed;
 
@@ -16,7 +16,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
 
     public long OldestRevision => view.Floor;
 
-    public long PassedTombstones => WalkedKeys.Tombstones;
+    public long SkippedTombstones => ScannedKeys.Tombstones;
 
     public Row? Get(string table, ReadOnlySpan<byte> key, long revision)
     {
@@ -25,16 +25,16 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         var prefix = RowKey.WritePrefix(rowKey, table);
         key.CopyTo(rowKey[prefix..]);
         rowKey = rowKey[..(prefix + key.Length)];
-        var present = RowMetadata.None;
+        var current = RowMetadata.None;
         using (var stored = view.Database.Get(Family.Rows, rowKey, view.ReadOptions))
         {
             if (stored.Found)
             {
                 var record = RowRecord.Read(stored.Bytes);
-                present = record.Held;
-                if (record.Held.Revision <= revision)
+                current = record.Metadata;
+                if (record.Metadata.Revision <= revision)
                 {
-                    return view.Cleared.RevisionOf(rowKey, record.Held.Revision, revision) > 0 ? null : record.ToRow(key);
+                    return view.Cleared.RevisionOf(rowKey, record.Metadata.Revision, revision) > 0 ? null : record.ToRow(key);
                 }
             }
         }
@@ -45,13 +45,13 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         }
 
         _history ??= new HistoryLookup(view);
-        return _history.FindAt(rowKey, present, revision) ? RowRecord.Read(_history.Value).ToRow(key) : null;
+        return _history.FindAt(rowKey, current, revision) ? RowRecord.Read(_history.Value).ToRow(key) : null;
     }
 
     public IEnumerable<Row> Range(string table, KeyRange range, long revision, bool descending = false)
     {
         Check(revision);
-        return Walk(table, range, revision, descending);
+        return Scan(table, range, revision, descending);
     }
 
     public long Count(string table, KeyRange range, long revision)
@@ -62,9 +62,9 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
             return 0;
         }
 
-        using var walk = Open(table, range, revision, descending: false);
+        using var iterator = Open(table, range, revision, descending: false);
         var count = 0L;
-        while (walk.Next())
+        while (iterator.Next())
         {
             count++;
         }
@@ -72,7 +72,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         return count;
     }
 
-    public long Count(string table, ref KeyRange rest, long revision, int most)
+    public long Count(string table, ref KeyRange rest, long revision, int max)
     {
         Check(revision);
         if (IsEmpty(rest))
@@ -80,17 +80,17 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
             return 0;
         }
 
-        using var walk = Open(table, rest, revision, descending: false);
+        using var iterator = Open(table, rest, revision, descending: false);
         var count = 0;
-        while (count < most && walk.Next())
+        while (count < max && iterator.Next())
         {
             count++;
         }
 
-        if (count == most)
+        if (count == max)
         {
             // The first key after the last one that was counted.
-            rest = rest with { Start = (byte[])[.. walk.Key, 0] };
+            rest = rest with { Start = (byte[])[.. iterator.Key, 0] };
         }
 
         return count;
@@ -99,7 +99,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
     public IEnumerable<RowName> RowsOfLease(long lease)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
-        return WalkLease(lease);
+        return ScanLease(lease);
     }
 
     public void Dispose()
@@ -112,14 +112,14 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         _disposed = true;
         _history?.Dispose();
         // Release the RocksDB memory of iterators that callers abandoned.
-        _walks?.ForEach(static walk => walk.Dispose());
+        _iterators?.ForEach(static iterator => iterator.Dispose());
         view.Leave();
     }
 
     private static bool IsEmpty(KeyRange range) =>
         !range.End.IsEmpty && range.Start.Span.SequenceCompareTo(range.End.Span) >= 0;
 
-    private IEnumerable<Row> Walk(string table, KeyRange range, long revision, bool descending)
+    private IEnumerable<Row> Scan(string table, KeyRange range, long revision, bool descending)
     {
         if (IsEmpty(range))
         {
@@ -127,30 +127,30 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         }
 
         ObjectDisposedException.ThrowIf(_disposed, this);
-        var walk = Open(table, range, revision, descending);
-        (_walks ??= []).Add(walk);
+        var iterator = Open(table, range, revision, descending);
+        (_iterators ??= []).Add(iterator);
         try
         {
-            while (walk.Next())
+            while (iterator.Next())
             {
-                yield return walk.Record.ToRow(walk.Key);
+                yield return iterator.Record.ToRow(iterator.Key);
             }
         }
         finally
         {
-            _walks.Remove(walk);
-            walk.Dispose();
+            _iterators.Remove(iterator);
+            iterator.Dispose();
         }
     }
 
-    private IEnumerable<RowName> WalkLease(long lease)
+    private IEnumerable<RowName> ScanLease(long lease)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         var cursor = OpenLease(lease);
-        (_walks ??= []).Add(cursor);
+        (_iterators ??= []).Add(cursor);
         try
         {
-            for (var stands = cursor.First(); stands; stands = cursor.Next())
+            for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
             {
                 var rowKey = LeaseIndex.RowKeyOf(cursor.Key);
                 yield return new RowName(Encoding.UTF8.GetString(RowKey.TableOf(rowKey)), RowKey.KeyOf(rowKey).ToArray());
@@ -158,7 +158,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         }
         finally
         {
-            _walks.Remove(cursor);
+            _iterators.Remove(cursor);
             cursor.Dispose();
         }
     }
@@ -169,13 +169,13 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         Span<byte> to = stackalloc byte[LeaseIndex.LeaseLength];
         LeaseIndex.WritePrefix(from, lease);
         LeaseIndex.WritePrefix(to, lease + 1);
-        return view.Walk(Family.LeaseRows, from, to);
+        return view.OpenCursor(Family.LeaseRows, from, to);
     }
 
-    private RangeWalk Open(string table, KeyRange range, long revision, bool descending)
+    private RangeIterator Open(string table, KeyRange range, long revision, bool descending)
     {
         var (from, to) = RowKey.Range(Encoding.UTF8.GetBytes(table), range);
-        return new RangeWalk(view, from, to, revision, descending);
+        return new RangeIterator(view, from, to, revision, descending);
     }
 
     private void Check(long revision)

@@ -23,10 +23,10 @@ internal readonly ref struct RowRecord
     private const byte OnLease = 0x02;
 
     private RowRecord(
-        bool isTombstone, RowMetadata held, ReadOnlySpan<byte> contentType, ReadOnlySpan<byte> value)
+        bool isTombstone, RowMetadata metadata, ReadOnlySpan<byte> contentType, ReadOnlySpan<byte> value)
     {
         IsTombstone = isTombstone;
-        Held = held;
+        Metadata = metadata;
         ContentType = contentType;
         Value = value;
     }
@@ -35,29 +35,29 @@ internal readonly ref struct RowRecord
     public bool IsTombstone { get; }
 
     /// <summary>The version's metadata. A tombstone has only its revision.</summary>
-    public RowMetadata Held { get; }
+    public RowMetadata Metadata { get; }
 
     public ReadOnlySpan<byte> ContentType { get; }
 
     public ReadOnlySpan<byte> Value { get; }
 
-    public static int LengthOf(in RowMetadata held, ReadOnlySpan<byte> contentType, ReadOnlySpan<byte> value) =>
-        checked(HeaderLength + (held.Lease > 0 ? LeaseLength : 0) + contentType.Length + value.Length);
+    public static int LengthOf(in RowMetadata metadata, ReadOnlySpan<byte> contentType, ReadOnlySpan<byte> value) =>
+        checked(HeaderLength + (metadata.Lease > 0 ? LeaseLength : 0) + contentType.Length + value.Length);
 
     public static void Write(
-        Span<byte> target, in RowMetadata held, ReadOnlySpan<byte> contentType, ReadOnlySpan<byte> value)
+        Span<byte> target, in RowMetadata metadata, ReadOnlySpan<byte> contentType, ReadOnlySpan<byte> value)
     {
         var writer = new SpanWriter(target);
         writer.U8(Format);
-        writer.U8(held.Lease > 0 ? OnLease : (byte)0);
-        writer.I64(held.Revision);
-        if (held.Lease > 0)
+        writer.U8(metadata.Lease > 0 ? OnLease : (byte)0);
+        writer.I64(metadata.Revision);
+        if (metadata.Lease > 0)
         {
-            writer.I64(held.Lease);
+            writer.I64(metadata.Lease);
         }
 
-        writer.I64(held.Created);
-        writer.I64(held.Version);
+        writer.I64(metadata.Created);
+        writer.I64(metadata.Version);
         writer.U8((byte)contentType.Length);
         writer.Bytes(contentType);
         writer.Bytes(value);
@@ -88,9 +88,9 @@ internal readonly ref struct RowRecord
         }
 
         var lease = flags == OnLease ? reader.I64("lease") : 0;
-        var held = new RowMetadata(revision, reader.I64("created"), reader.I64("version"), lease);
+        var metadata = new RowMetadata(revision, reader.I64("created"), reader.I64("version"), lease);
         var contentType = reader.Slice(reader.U8("content type length"), "content type");
-        return new RowRecord(isTombstone: false, held, contentType, reader.Rest());
+        return new RowRecord(isTombstone: false, metadata, contentType, reader.Rest());
     }
 
     /// <summary>Reads only the revision, for a scan that skips most versions.</summary>
@@ -110,9 +110,9 @@ internal readonly ref struct RowRecord
             bytes.AsMemory(0, key.Length),
             bytes.AsMemory(key.Length),
             Names.OrNull(ContentType),
-            Held.Revision,
-            Held.Created,
-            Held.Version,
-            Held.Lease);
+            Metadata.Revision,
+            Metadata.Created,
+            Metadata.Version,
+            Metadata.Lease);
     }
 }

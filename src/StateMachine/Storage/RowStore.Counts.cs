@@ -11,10 +11,10 @@ public sealed partial class RowStore
     private volatile bool _isClosing;
 
     /// <summary>Brings the count index up to date, on the caller's thread.</summary>
-    /// <param name="whole">A revision that the index must reach, unless it is stopped.</param>
+    /// <param name="minRevision">A revision that the index must reach, unless it is stopped.</param>
     /// <param name="stop">Cancelled to end early.</param>
     /// <returns>The last revision that its runs have.</returns>
-    internal long IndexCounts(long whole, CancellationToken stop)
+    internal long IndexCounts(long minRevision, CancellationToken stop)
     {
         lock (_indexing)
         {
@@ -24,13 +24,13 @@ public sealed partial class RowStore
                 return 0;
             }
 
-            bool Stops() => _isClosing || stop.IsCancellationRequested || generation != Volatile.Read(ref _generation);
+            bool ShouldStop() => _isClosing || stop.IsCancellationRequested || generation != Volatile.Read(ref _generation);
             try
             {
-                if (generation.Counts.Follow(view, whole, Stops) && !Stops())
+                if (generation.Counts.CatchUp(view, minRevision, ShouldStop) && !ShouldStop())
                 {
                     // Publish a new view. Otherwise readers of an idle store would not see the new runs.
-                    Renew();
+                    RenewView();
                 }
 
                 return generation.Counts.End;
@@ -44,7 +44,7 @@ public sealed partial class RowStore
 
     private (Generation Generation, ReadView? View) EnterNewest()
     {
-        lock (_picturing)
+        lock (_viewLock)
         {
             var generation = Volatile.Read(ref _generation);
             var isOpen = !_isClosing && generation.Database == _view.Database && _view.TryEnter();
@@ -69,7 +69,7 @@ public sealed partial class RowStore
             try
             {
                 using var tolerance = Invariant.Tolerate();
-                _ = IndexCounts(whole: 0, CancellationToken.None);
+                _ = IndexCounts(minRevision: 0, CancellationToken.None);
             }
             catch (Exception failed) when (failed is StorageException or InvariantException)
             {

@@ -4,7 +4,7 @@ namespace RaftCluster.StateMachine.Storage;
 public sealed partial class RowStore
 {
     /// <summary>How long a settling step yields to an entry that waits for the lock.</summary>
-    private static readonly TimeSpan _courtesy = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan _yieldToEntries = TimeSpan.FromMilliseconds(20);
 
     private HistorySweep? _sweep;
     private ulong _renewedAt = ulong.MaxValue;
@@ -14,12 +14,12 @@ public sealed partial class RowStore
 
     /// <inheritdoc/>
     /// <exception cref="StorageException">The disk failed.</exception>
-    public long Settle(long most, long room, CancellationToken stop)
+    public long Settle(long max, long freeSpace, CancellationToken stop)
     {
         ThrowIfBroken();
         var settled = 0L;
-        while (settled < most && !stop.IsCancellationRequested
-            && TrySettle(keepsLast: true, room, most - settled, out var rows))
+        while (settled < max && !stop.IsCancellationRequested
+            && TrySettle(keepsLast: true, freeSpace, max - settled, out var rows))
         {
             settled += rows;
         }
@@ -29,7 +29,7 @@ public sealed partial class RowStore
 
     /// <inheritdoc/>
     /// <exception cref="StorageException">The disk failed; every later call fails the same way.</exception>
-    public long SweepHistory(long most, CancellationToken stop)
+    public long SweepHistory(long max, CancellationToken stop)
     {
         ThrowIfBroken();
         return OnDatabase(database =>
@@ -42,28 +42,28 @@ public sealed partial class RowStore
             // The count index must read each change before it is swept.
             var floor = StoreFormat.ReadFloor(database);
             var indexed = floor > 1 ? IndexCounts(floor, stop) : 0;
-            return _sweep.Run(Math.Min(floor, indexed + 1), _generation.Cleared, most, stop);
+            return _sweep.Run(Math.Min(floor, indexed + 1), _generation.Cleared, max, stop);
         });
     }
 
     /// <inheritdoc/>
     /// <exception cref="StorageException">The disk failed; every later call fails the same way.</exception>
-    public bool Tidy(Func<long> room)
+    public bool Tidy(Func<long> freeSpace)
     {
         ThrowIfBroken();
         var generation = Volatile.Read(ref _generation);
-        generation.Memory.ReleaseAnswers();
+        generation.Memory.ReleaseResponses();
         var removed = generation.Changes.Removed;
         return removed.HasNew && OnDatabase(database =>
         {
             if (HasLongReader(database)
                 || removed.Take(
-                    (from, to) => database.BytesBetween(Family.Rows, from, to), room()) is not var (first, last))
+                    (from, to) => database.BytesBetween(Family.Rows, from, to), freeSpace()) is not var (first, last))
             {
                 return false;
             }
 
-            lock (_writingFiles)
+            lock (_filesLock)
             {
                 database.Rewrite(Family.Rows, first, last);
             }
@@ -73,21 +73,21 @@ public sealed partial class RowStore
     }
 
     /// <inheritdoc/>
-    public long WorkingRoom => OnDatabase(static database => database.Space.Working);
+    public long WorkingSpace => OnDatabase(static database => database.Space.WorkingSpace);
 
     /// <inheritdoc/>
-    public void Limit(long room) => OnDatabase(database =>
+    public void SetAvailableSpace(long freeSpace) => OnDatabase(database =>
     {
-        database.Space.Set(room - database.InMemory());
+        database.Space.Set(freeSpace - database.MemtableBytes());
         return true;
     });
 
     /// <inheritdoc/>
     /// <exception cref="StorageException">The disk failed; every later call fails the same way.</exception>
-    public bool GiveBack(Func<long> free, bool all, CancellationToken stop)
+    public bool ReclaimSpace(Func<long> free, bool all, CancellationToken stop)
     {
         ThrowIfBroken();
-        lock (_writingFiles)
+        lock (_filesLock)
         {
             return OnDatabase(database =>
             {
@@ -98,13 +98,13 @@ public sealed partial class RowStore
                     {
                     }
 
-                    new HistorySweep(database).RunAt(StoreFormat.ReadFloor(database), stop);
+                    new HistorySweep(database).RunAtFloor(StoreFormat.ReadFloor(database), stop);
                 }
 
-                var removed = RenewBesideIndex(database);
-                if (all || SpaceReturn.HidesMuch(database))
+                var removed = RenewViewAfterIndexing(database);
+                if (all || SpaceReclaim.HasManyUnflushedRemovals(database))
                 {
-                    if (free() < database.InMemory())
+                    if (free() < database.MemtableBytes())
                     {
                         return false;
                     }
@@ -112,7 +112,7 @@ public sealed partial class RowStore
                     database.Flush();
                 }
 
-                return SpaceReturn.Run(database, removed, () => free() - database.InMemory(), all, stop);
+                return SpaceReclaim.Run(database, removed, () => free() - database.MemtableBytes(), all, stop);
             });
         }
     }
@@ -121,16 +121,16 @@ public sealed partial class RowStore
     /// <param name="keepsLast">
     /// Whether rows that the oldest revision itself cleared must stay readable as previous values.
     /// </param>
-    /// <param name="room">The available disk space.</param>
-    /// <param name="most">The maximum number of rows to process.</param>
+    /// <param name="freeSpace">The available disk space.</param>
+    /// <param name="max">The maximum number of rows to process.</param>
     /// <param name="rows">The number of rows processed.</param>
     /// <returns>Whether there were any to be moved.</returns>
-    private bool TrySettle(bool keepsLast, long room, long most, out int rows)
+    private bool TrySettle(bool keepsLast, long freeSpace, long max, out int rows)
     {
         rows = 0;
         // The lock is unfair: by reacquiring it at once, this thread would starve a waiting entry.
-        SpinWait.SpinUntil(() => !_isAwaited, _courtesy);
-        lock (_changing)
+        SpinWait.SpinUntil(() => !_isEntryWaiting, _yieldToEntries);
+        lock (_applyLock)
         {
             if (_disposed || _generation.Cleared.Oldest is not { } oldest)
             {
@@ -138,12 +138,12 @@ public sealed partial class RowStore
             }
 
             var withVersions = oldest.Revision > _generation.Floor || (keepsLast && oldest.Revision == _generation.Floor);
-            if (withVersions && (!keepsLast || room / 2 < oldest.Bytes))
+            if (withVersions && (!keepsLast || freeSpace / 2 < oldest.Bytes))
             {
                 return false;
             }
 
-            _generation.Settle(withVersions, most, out rows);
+            _generation.Settle(withVersions, max, out rows);
             return true;
         }
     }
@@ -154,7 +154,7 @@ public sealed partial class RowStore
     private bool HasLongReader(Database database)
     {
         var earlier = _renewedAt;
-        _renewedAt = RenewBesideIndex(database);
+        _renewedAt = RenewViewAfterIndexing(database);
         return database.HasSnapshotBefore(Math.Min(earlier, _renewedAt));
     }
 
@@ -162,12 +162,12 @@ public sealed partial class RowStore
     /// Renews the view after the count index has released its own, which would be mistaken for a long reader's.
     /// </summary>
     /// <returns>The last write that the new view is certain to have.</returns>
-    private ulong RenewBesideIndex(Database database)
+    private ulong RenewViewAfterIndexing(Database database)
     {
         lock (_indexing)
         {
             var last = database.LatestSequence;
-            Renew();
+            RenewView();
             return last;
         }
     }
@@ -175,9 +175,9 @@ public sealed partial class RowStore
     /// <summary>
     /// Replaces the newest view with a fresh snapshot, so that it no longer holds back data that was removed since.
     /// </summary>
-    private void Renew()
+    private void RenewView()
     {
-        lock (_picturing)
+        lock (_viewLock)
         {
             ObjectDisposedException.ThrowIf(_disposed, this);
             var old = _view;

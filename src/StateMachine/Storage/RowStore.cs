@@ -13,16 +13,16 @@ public sealed partial class RowStore : IStateMachine
 {
     private readonly RowStoreOptions _options;
     // Held while files are created in the current folder, so that none appears in a folder that has been replaced.
-    private readonly Lock _writingFiles = new();
+    private readonly Lock _filesLock = new();
     // Held from a write until its view is published. A view taken in between would report the wrong position.
-    private readonly Lock _picturing = new();
+    private readonly Lock _viewLock = new();
     // Held while an entry is applied, and for each step that moves cleared rows.
-    private readonly Lock _changing = new();
+    private readonly Lock _applyLock = new();
     private Generation _generation;
     private ReadView _view;
 
     // True while an entry waits for the lock.
-    private volatile bool _isAwaited;
+    private volatile bool _isEntryWaiting;
     private volatile StorageException? _broken;
     private long _definitions;
     private bool _disposed;
@@ -69,7 +69,7 @@ public sealed partial class RowStore : IStateMachine
     public Action? DefinitionsChanged { private get; set; }
 
     /// <inheritdoc/>
-    public Action<IHeldView>? DroppingHistory { private get; set; }
+    public Action<IRetainedView>? DroppingHistory { private get; set; }
 
     /// <summary>Loads RocksDB's library on another thread, which spares the first <see cref="Open"/> some milliseconds.</summary>
     public static Task LoadAheadAsync() => Task.Run(RocksLibrary.Load);
@@ -118,30 +118,30 @@ public sealed partial class RowStore : IStateMachine
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         ThrowIfBroken();
-        _isAwaited = true;
-        lock (_changing)
+        _isEntryWaiting = true;
+        lock (_applyLock)
         {
-            _isAwaited = false;
+            _isEntryWaiting = false;
             var allocated = GC.GetAllocatedBytesForCurrentThread();
-            var outcomes = ApplyAlone(index, term, entry);
-            MemoryReturn.After(entry.Length, GC.GetAllocatedBytesForCurrentThread() - allocated);
+            var outcomes = ApplyLocked(index, term, entry);
+            MemoryReturn.AfterEntry(entry.Length, GC.GetAllocatedBytesForCurrentThread() - allocated);
             return outcomes;
         }
     }
 
-    private Outcome[] ApplyAlone(long index, long term, ReadOnlyMemory<byte> entry)
+    private Outcome[] ApplyLocked(long index, long term, ReadOnlyMemory<byte> entry)
     {
         var before = _view;
 var definitions = _generation.Application.LeaderlessChanges;
         try
         {
             var after = _generation.Application.Apply(before.Position, index, term, entry.Span, out var outcomes);
-            lock (_picturing)
+            lock (_viewLock)
             {
                 before = _view;
                 if (_generation.Floor > before.Floor && DroppingHistory is { } hold && before.TryEnter())
                 {
-                    hold(new HeldView(before));
+                    hold(new RetainedView(before));
                 }
 
                 _generation.Commit(after);
@@ -162,7 +162,7 @@ var definitions = _generation.Application.LeaderlessChanges;
                 DefinitionsChanged?.Invoke();
             }
 
-            Tell(_generation.Application.LeaseEvents);
+            NotifyLeaseListener(_generation.Application.LeaseEvents);
             return outcomes;
         }
         catch (StorageException failure)
@@ -199,7 +199,7 @@ var definitions = _generation.Application.LeaderlessChanges;
         ThrowIfBroken();
         try
         {
-            lock (_writingFiles)
+            lock (_filesLock)
             {
                 OnDatabase(static database =>
                 {
@@ -216,7 +216,7 @@ var definitions = _generation.Application.LeaderlessChanges;
     }
 
     /// <inheritdoc/>
-    public long Unwritten => OnDatabase(static database => database.InMemory());
+    public long UnflushedBytes => OnDatabase(static database => database.MemtableBytes());
 
     /// <inheritdoc/>
     public long MemoryOfFiles => OnDatabase(static database => database.MemoryOfFiles());
@@ -225,8 +225,8 @@ var definitions = _generation.Application.LeaderlessChanges;
     public long MemoryOfGuards => Volatile.Read(ref _generation).Application.MemoryOfGuards;
 
     /// <inheritdoc/>
-    public StoreFigures Figures =>
-        OnDatabase(static database => database.Figures()) with { UnsettledRanges = _generation.Cleared.Count };
+    public StoreFigures Statistics =>
+        OnDatabase(static database => database.GetStatistics()) with { UnsettledRanges = _generation.Cleared.Count };
 
     /// <inheritdoc/>
     /// <remarks>The copy's files are hard links where the file system allows it, and so cost next to nothing at first.</remarks>
@@ -237,14 +237,14 @@ var definitions = _generation.Application.LeaderlessChanges;
     {
         ThrowIfBroken();
         folder = Path.GetFullPath(folder);
-        lock (_writingFiles)
+        lock (_filesLock)
         {
-            return OnDatabase(database => StoreCheckpoint.Make(database, folder));
+            return OnDatabase(database => StoreCheckpoint.Create(database, folder));
         }
     }
 
     /// <inheritdoc/>
-    public void SwitchTo(string folder, Action? left = null)
+    public void SwitchTo(string folder, Action? onReleased = null)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         ThrowIfBroken();
@@ -257,15 +257,15 @@ var definitions = _generation.Application.LeaderlessChanges;
         }
 
         Generation old;
-        lock (_changing)
+        lock (_applyLock)
         {
             old = _generation;
             _generation = next;
         }
 
-        lock (_writingFiles)
+        lock (_filesLock)
         {
-            lock (_picturing)
+            lock (_viewLock)
             {
                 before = _view;
                 Volatile.Write(ref _view, new ReadView(next.Database, next.Start, next.Floor, next.Cleared));
@@ -276,7 +276,7 @@ var definitions = _generation.Application.LeaderlessChanges;
         }
 
         Interlocked.Increment(ref _definitions);
-        old.Database.Closed = left;
+        old.Database.Closed = onReleased;
         before.Leave();
         old.Dispose();
         RequestIndexing();
@@ -308,7 +308,7 @@ var definitions = _generation.Application.LeaderlessChanges;
         }
         finally
         {
-            lock (_changing)
+            lock (_applyLock)
             {
                 _disposed = true;
                 _view.Leave();
@@ -355,7 +355,7 @@ var definitions = _generation.Application.LeaderlessChanges;
         }
     }
 
-    private void Tell(IReadOnlyList<LeaseEvent> events)
+    private void NotifyLeaseListener(IReadOnlyList<LeaseEvent> events)
     {
         if (events.Count == 0 || LeaseListener is not { } listener)
         {

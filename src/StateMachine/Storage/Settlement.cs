@@ -10,9 +10,9 @@ namespace RaftCluster.StateMachine.Storage;
 internal sealed class Settlement(Database database, RemovedKeys removed)
 {
     /// <summary>The maximum rows of one step, which bounds how long entries wait.</summary>
-    private const int MostRows = 256;
+    private const int MaxRows = 256;
 
-    private const int MostBytes = 1 << 20;
+    private const int MaxBytes = 1 << 20;
 
     private byte[] _historyKey = new byte[HistoryKey.UsualLength];
 
@@ -21,10 +21,10 @@ internal sealed class Settlement(Database database, RemovedKeys removed)
     /// <param name="withVersions">
     /// Whether to keep the rows' last versions readable. Otherwise only tombstones are written.
     /// </param>
-    /// <param name="most">The maximum number of rows to process.</param>
+    /// <param name="max">The maximum number of rows to process.</param>
     /// <param name="rows">The number of rows processed.</param>
     /// <returns>The ranges that remain.</returns>
-    public ClearedRanges Step(ClearedRanges ranges, bool withVersions, long most, out int rows)
+    public ClearedRanges Step(ClearedRanges ranges, bool withVersions, long max, out int rows)
     {
         var range = ranges.Oldest!;
         Span<byte> tombstone = stackalloc byte[RowRecord.TombstoneLength];
@@ -32,11 +32,11 @@ internal sealed class Settlement(Database database, RemovedKeys removed)
         using var batch = new WriteBatch();
         using var cursor = new Cursor(database, Family.Rows, snapshot: 0, range.Next, range.To);
         var bytes = 0L;
-var stands = cursor.First();
-        for (rows = 0; stands && rows < Math.Min(most, MostRows) && bytes < MostBytes; stands = cursor.Next(), rows++)
+var isValid = cursor.First();
+        for (rows = 0; isValid && rows < Math.Min(max, MaxRows) && bytes < MaxBytes; isValid = cursor.Next(), rows++)
         {
             var written = RowRecord.RevisionOf(cursor.Value);
-            if (!range.Has(cursor.Key, written))
+            if (!range.Contains(cursor.Key, written))
             {
                 continue; // It was written since.
             }
@@ -54,17 +54,17 @@ var stands = cursor.First();
             bytes += cursor.Key.Length;
         }
 
-        var left = stands ? range with { Next = cursor.Key.ToArray() } : null;
-        if (left is null)
+        var remaining = isValid ? range with { Next = cursor.Key.ToArray() } : null;
+        if (remaining is null)
         {
             database.Delete(batch, Family.Meta, range.Key);
         }
         else
         {
-            database.Put(batch, Family.Meta, range.Key, left.Write());
+            database.Put(batch, Family.Meta, range.Key, remaining.Write());
         }
 
         database.Write(batch);
-        return ranges.WithOldest(left);
+        return ranges.WithOldest(remaining);
     }
 }

@@ -12,12 +12,12 @@ namespace RaftCluster.StateMachine.Storage;
 /// </remarks>
 internal sealed class SpaceLimit
 {
-    private const ulong FarAway = 1UL << 50;
+    private const ulong HugeOffset = 1UL << 50;
 
     /// <summary>
     /// On a tight disk, this many bytes may be written during a rewrite, so that short writes continue.
     /// </summary>
-    private const long BesideRewrite = 1 << 20;
+    private const long MaxBytesDuringRewrite = 1 << 20;
 
     /// <summary>Polling is needed because RocksDB does not signal the end of an automatic rewrite.</summary>
     private static readonly TimeSpan _poll = TimeSpan.FromMilliseconds(10);
@@ -27,11 +27,11 @@ internal sealed class SpaceLimit
     private readonly Lock _setting = new();
     private readonly object _rewritten = new();
     private RocksFolder? _rocks;
-    private long _room = long.MaxValue;
+    private long _freeSpace = long.MaxValue;
     private long _unchecked;
     private bool _stallsWrites = true;
     private volatile bool _isTight;
-    private volatile bool _isGivingBack;
+    private volatile bool _isReclaiming;
 
     /// <summary>Creates the limit for a store that is about to be opened.</summary>
     /// <param name="folder">The store's folder.</param>
@@ -49,17 +49,17 @@ internal sealed class SpaceLimit
     }
 
     /// <summary>Attaches the file manager to a store's options.</summary>
-    public void Join(nint options) => RocksApi.rocksdb_options_set_sst_file_manager(options, _manager);
+    public void AttachTo(nint options) => RocksApi.rocksdb_options_set_sst_file_manager(options, _manager);
 
     /// <summary>The total size of the store's SST files.</summary>
     public long Files => (long)RocksApi.rocksdb_sst_file_manager_get_total_size(_manager);
 
     /// <summary>How many bytes rewrites need at most.</summary>
-    public long Working => Math.Min(Files, SpaceReturn.MostAtOnce);
+    public long WorkingSpace => Math.Min(Files, SpaceReclaim.MaxRewriteBytes);
 
-    private bool IsSmallAtStart => _freeAtStart < 2 * SpaceReturn.MostAtOnce;
+    private bool IsSmallAtStart => _freeAtStart < 2 * SpaceReclaim.MaxRewriteBytes;
 
-    private bool IsRewriting => _isGivingBack || SumOf("rocksdb.num-running-compaction-sorted-runs") > 0;
+    private bool IsRewriting => _isReclaiming || SumOf("rocksdb.num-running-compaction-sorted-runs") > 0;
 
     /// <summary>The free bytes of a folder's disk; the maximum value if unknown.</summary>
     public static long FreeIn(string folder)
@@ -75,26 +75,26 @@ internal sealed class SpaceLimit
     }
 
     /// <summary>Called when the store has been opened for writing.</summary>
-    public void Opened(RocksFolder rocks)
+    public void OnOpened(RocksFolder rocks)
     {
         _rocks = rocks;
         if (IsSmallAtStart)
         {
-            Allow(_room = _freeAtStart / 2);
+            Allow(_freeSpace = _freeAtStart / 2);
             StallWrites(false);
         }
     }
 
     /// <summary>Sets how much of the currently free space rewrites may use.</summary>
-    public void Set(long room)
+    public void Set(long freeSpace)
     {
         lock (_setting)
         {
-            (_room, _isTight) = (room, room < Working);
-            if (!_isGivingBack)
+            (_freeSpace, _isTight) = (freeSpace, freeSpace < WorkingSpace);
+            if (!_isReclaiming)
             {
-                Allow(room);
-                StallWrites(room >= Files || room >= SumOf("rocksdb.estimate-pending-compaction-bytes"));
+                Allow(freeSpace);
+                StallWrites(freeSpace >= Files || freeSpace >= SumOf("rocksdb.estimate-pending-compaction-bytes"));
             }
         }
     }
@@ -102,7 +102,7 @@ internal sealed class SpaceLimit
     /// <summary>Waits if writing these bytes could use the space that a running rewrite needs.</summary>
     public void BeforeWrite(long bytes)
     {
-        if (!_isTight || bytes == 0 || Interlocked.Add(ref _unchecked, bytes) < BesideRewrite)
+        if (!_isTight || bytes == 0 || Interlocked.Add(ref _unchecked, bytes) < MaxBytesDuringRewrite)
         {
             return;
         }
@@ -122,12 +122,12 @@ internal sealed class SpaceLimit
     /// Runs rewrites without the limit, for a caller that measures their space itself. RocksDB estimates by the size of
     /// the input, which is far too high when much was removed. The callback must not write to the store.
     /// </summary>
-    public T GiveBack<T>(Func<T> rewrite)
+    public T RunUnlimited<T>(Func<T> rewrite)
     {
         bool isAlone;
         lock (_setting)
         {
-            _isGivingBack = true;
+            _isReclaiming = true;
 isAlone = _isTight;
             if (isAlone)
             {
@@ -146,13 +146,13 @@ isAlone = _isTight;
         {
             lock (_setting)
             {
-                Allow(_room);
+                Allow(_freeSpace);
                 if (isAlone)
                 {
                     _rocks!.SetOption("disable_auto_compactions", "false");
                 }
 
-                _isGivingBack = false;
+                _isReclaiming = false;
             }
         }
     }
@@ -191,10 +191,10 @@ isAlone = _isTight;
     /// one, as if the disk had failed, if files + inputs exceeds the maximum. So a huge offset is added to both buffer
     /// and maximum: the first test then means that the inputs fit the available space, and the second never triggers.
     /// </remarks>
-    private void Allow(long room)
+    private void Allow(long freeSpace)
     {
-        var left = (ulong)Math.Clamp(room, 0, (long)FarAway);
-        RocksApi.rocksdb_sst_file_manager_set_compaction_buffer_size(_manager, FarAway + left);
-        RocksApi.rocksdb_sst_file_manager_set_max_allowed_space_usage(_manager, RocksApi.rocksdb_sst_file_manager_get_total_size(_manager) + FarAway + (2 * left));
+        var left = (ulong)Math.Clamp(freeSpace, 0, (long)HugeOffset);
+        RocksApi.rocksdb_sst_file_manager_set_compaction_buffer_size(_manager, HugeOffset + left);
+        RocksApi.rocksdb_sst_file_manager_set_max_allowed_space_usage(_manager, RocksApi.rocksdb_sst_file_manager_get_total_size(_manager) + HugeOffset + (2 * left));
     }
 }

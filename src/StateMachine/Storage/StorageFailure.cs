@@ -14,10 +14,10 @@ internal static class StorageFailure
     /// </summary>
     public static StorageException FromOpening(string folder, RocksException failure)
     {
-        var told = From(folder, failure);
-        return told.Fault == StorageFault.Disk && failure.Message.Contains("No such file", StringComparison.Ordinal)
+        var classified = From(folder, failure);
+        return classified.Fault == StorageFault.Disk && failure.Message.Contains("No such file", StringComparison.Ordinal)
             ? new StorageException(folder, StorageFault.Corrupt, failure.Message.ReplaceLineEndings(" "), failure)
-            : told;
+            : classified;
     }
 
     /// <summary>Classifies an error of a file in the store's folder that RocksDB does not manage.</summary>

@@ -6,23 +6,23 @@ namespace RaftCluster.StateMachine.Storage;
 internal static class StoreCheckpoint
 {
     // A copy that is only inspected needs very little memory.
-    private static readonly RowStoreOptions Glance = new() { BlockCacheBytes = 1 << 20, WriteBufferBytes = 1 << 20 };
+    private static readonly RowStoreOptions InspectionOptions = new() { BlockCacheBytes = 1 << 20, WriteBufferBytes = 1 << 20 };
 
     /// <summary>Creates a checkpoint. On failure it leaves nothing behind.</summary>
     /// <param name="database">The store, which the caller keeps open meanwhile.</param>
     /// <param name="folder">The copy's full path. It must not exist, and its parent must.</param>
     /// <returns>The copy's applied position.</returns>
     /// <exception cref="StorageException">The copy was not created.</exception>
-    public static AppliedPosition Make(Database database, string folder)
+    public static AppliedPosition Create(Database database, string folder)
     {
         if (Path.Exists(folder))
         {
-            throw Refusal(database, folder, StorageFault.Disk, "there is something already");
+            throw CheckpointFailure(database, folder, StorageFault.Disk, "there is something already");
         }
 
         if (!Directory.Exists(Path.GetDirectoryName(folder)))
         {
-            throw Refusal(database, folder, StorageFault.Disk, "its parent folder is missing");
+            throw CheckpointFailure(database, folder, StorageFault.Disk, "its parent folder is missing");
         }
 
         try
@@ -33,22 +33,22 @@ internal static class StoreCheckpoint
         }
         catch (Exception failure) when (failure is StorageException or IOException or UnauthorizedAccessException)
         {
-            var left = TryRemove(folder) ?? TryRemove(folder + ".tmp");
+            var cleanupError = TryRemove(folder) ?? TryRemove(folder + ".tmp");
             var (fault, reason) = failure is StorageException known
                 ? (known.Fault, known.Reason)
                 : (StorageFault.Disk, failure.Message);
-            throw Refusal(database, folder, fault, reason + left, failure);
+            throw CheckpointFailure(database, folder, fault, reason + cleanupError, failure);
         }
     }
 
     /// <summary>Reads a copy's applied position, without modifying the copy.</summary>
     /// <exception cref="StorageException">It is damaged, or a newer version of this code made it.</exception>
-    public static AppliedPosition PositionOf(string folder) => Look(folder, StoreFormat.ReadPosition);
+    public static AppliedPosition PositionOf(string folder) => Inspect(folder, StoreFormat.ReadPosition);
 
     /// <summary>Verifies the checksum of every block of a copy, without modifying it.</summary>
     /// <returns>Its applied position.</returns>
     /// <exception cref="StorageException">It is damaged, or a newer version of this code made it.</exception>
-    public static AppliedPosition Verify(string folder) => Look(folder, static database =>
+    public static AppliedPosition Verify(string folder) => Inspect(folder, static database =>
     {
         database.VerifyChecksums();
         return StoreFormat.ReadPosition(database);
@@ -56,20 +56,20 @@ internal static class StoreCheckpoint
 
     /// <summary>Reads a copy's oldest revision, without modifying the copy.</summary>
     /// <exception cref="StorageException">It is damaged, or a newer version of this code made it.</exception>
-    public static long FloorOf(string folder) => Look(folder, StoreFormat.ReadFloor);
+    public static long FloorOf(string folder) => Inspect(folder, StoreFormat.ReadFloor);
 
     /// <summary>Opens a copy read-only.</summary>
     /// <exception cref="StorageException">It is damaged, or a newer version of this code made it.</exception>
-    public static Database OpenToLook(string folder)
+    public static Database OpenReadOnly(string folder)
     {
-        if (EntryJournal.IsIn(folder))
+        if (EntryJournal.ExistsIn(folder))
         {
             // A checkpoint never has a journal, but the folder of a crashed node may. Opening it for writing finishes
             // that entry.
-            Generation.Open(folder, Glance, OpenMode.Existing).Dispose();
+            Generation.Open(folder, InspectionOptions, OpenMode.Existing).Dispose();
         }
 
-        var database = Database.Open(folder, Glance, OpenMode.ReadOnly);
+        var database = Database.Open(folder, InspectionOptions, OpenMode.ReadOnly);
         try
         {
             StoreFormat.Check(database);
@@ -82,12 +82,12 @@ internal static class StoreCheckpoint
         }
     }
 
-    private static T Look<T>(string folder, Func<Database, T> at)
+    private static T Inspect<T>(string folder, Func<Database, T> read)
     {
-        var database = OpenToLook(folder);
+        var database = OpenReadOnly(folder);
         try
         {
-            return at(database);
+            return read(database);
         }
         finally
         {
@@ -95,7 +95,7 @@ internal static class StoreCheckpoint
         }
     }
 
-    private static StorageException Refusal(
+    private static StorageException CheckpointFailure(
         Database database, string folder, StorageFault fault, string why, Exception? cause = null) =>
         new(database.Folder, fault, $"no copy of it was made in {folder}: {why}", cause);
 

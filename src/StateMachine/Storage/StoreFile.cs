@@ -65,14 +65,14 @@ _path = Path.Combine(folder, name);
     }
 
     /// <summary>Syncs the file to disk.</summary>
-    public void Sync() => Do(() => FileSync.Sync(_handle, _path));
+    public void Sync() => TranslateErrors(() => FileSync.Sync(_handle, _path));
 
     /// <summary>Unlinks the file. It stays readable while it is open.</summary>
-    public void Delete() => Do(() => File.Delete(_path));
+    public void Delete() => TranslateErrors(() => File.Delete(_path));
 
     public void Dispose() => _handle.Dispose();
 
-    private void Do(Action act)
+    private void TranslateErrors(Action act)
     {
         try
         {

@@ -32,7 +32,7 @@ internal static class StoreFormat
     private const byte WithoutLeases = 1;
 
     /// <summary>Checks and upgrades the format of an existing store, or initializes an empty one.</summary>
-    public static void CheckOrMake(Database database)
+    public static void CheckOrInitialize(Database database)
     {
         if (Read(database) is { } format)
         {
@@ -121,7 +121,7 @@ internal static class StoreFormat
     }
 
     /// <summary>The error for a store that lacks families which its format requires.</summary>
-    public static StorageException Lacks(string folder, IEnumerable<Family> families) => new(
+    public static StorageException MissingFamiliesError(string folder, IEnumerable<Family> families) => new(
         folder,
         StorageFault.Corrupt,
         $"it lacks the column families {string.Join(", ", families.Order()).ToLowerInvariant()}");
@@ -149,8 +149,8 @@ internal static class StoreFormat
         }
 
         var format = Read(database.Folder, record.Bytes);
-        var lacked = database.Lacked.Except(format == WithoutLeases ? FamiliesSince2 : []).ToList();
-        return lacked.Count > 0 ? throw Lacks(database.Folder, lacked) : format;
+        var missing = database.MissingFamilies.Except(format == WithoutLeases ? FamiliesSince2 : []).ToList();
+        return missing.Count > 0 ? throw MissingFamiliesError(database.Folder, missing) : format;
     }
 
     private static byte Read(string folder, ReadOnlySpan<byte> format)

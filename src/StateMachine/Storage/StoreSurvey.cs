@@ -22,25 +22,25 @@ public sealed record StoreSurvey(AppliedPosition Position, long OldestRevision, 
     /// <exception cref="OperationCanceledException">It was ended early.</exception>
     public static StoreSurvey Of(string folder, CancellationToken stop = default)
     {
-        var database = StoreCheckpoint.OpenToLook(Path.GetFullPath(folder));
+        var database = StoreCheckpoint.OpenReadOnly(Path.GetFullPath(folder));
         try
         {
             using var tolerance = Invariant.Tolerate();
             var sizes = new List<TableRows>();
             var cleared = ClearedRanges.Read(database);
-            Walk(database, Family.Rows, (key, value) => Count(sizes, cleared, key, value), stop);
+            Scan(database, Family.Rows, (key, value) => Count(sizes, cleared, key, value), stop);
             var versions = 0L;
             Visit countVersion = (_, value) =>
             {
                 RowRecord.Read(value);
                 versions++;
             };
-            Walk(database, Family.History, countVersion, stop);
-            Walk(database, Family.Former, countVersion, stop);
-            Walk(database, Family.Changes, static (_, value) => Follow(value), stop);
-            foreach (var family in StoreFormat.FamiliesSince2.Except(database.Lacked))
+            Scan(database, Family.History, countVersion, stop);
+            Scan(database, Family.Former, countVersion, stop);
+            Scan(database, Family.Changes, static (_, value) => ParseChanges(value), stop);
+            foreach (var family in StoreFormat.FamiliesSince2.Except(database.MissingFamilies))
             {
-                Walk(database, family, static (_, _) => { }, stop);
+                Scan(database, family, static (_, _) => { }, stop);
             }
 
             using var note = database.Get(Family.Meta, [.. MetaRecords.NotePrefix, .. Notes.EtcdClients]);
@@ -63,10 +63,10 @@ public sealed record StoreSurvey(AppliedPosition Position, long OldestRevision, 
     private delegate void Visit(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value);
 
     // RocksDB verifies the checksum of each block that it reads.
-    private static void Walk(Database database, Family family, Visit visit, CancellationToken stop)
+    private static void Scan(Database database, Family family, Visit visit, CancellationToken stop)
     {
         using var cursor = new Cursor(database, family, snapshot: 0, [], []);
-        for (var stands = cursor.First(); stands; stands = cursor.Next())
+        for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
         {
             stop.ThrowIfCancellationRequested();
             visit(cursor.Key, cursor.Value);
@@ -90,7 +90,7 @@ public sealed record StoreSurvey(AppliedPosition Position, long OldestRevision, 
         sizes[^1] = sizes[^1] with { Rows = sizes[^1].Rows + 1 };
     }
 
-    private static void Follow(ReadOnlySpan<byte> record)
+    private static void ParseChanges(ReadOnlySpan<byte> record)
     {
         var changes = new ChangeReader(record);
         while (changes.Next())

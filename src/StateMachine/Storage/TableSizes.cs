@@ -112,7 +112,7 @@ internal sealed class TableSizes
         var prefix = MetaRecords.SizePrefix;
         byte[] end = [.. prefix[..^1], (byte)(prefix[^1] + 1)];
         using var cursor = new Cursor(database, Family.Meta, snapshot: 0, prefix, end);
-        for (var stands = cursor.First(); stands; stands = cursor.Next())
+        for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
         {
             Add(cursor.Key[prefix.Length..], MetaRecords.ReadSize(cursor.Value));
         }
@@ -123,7 +123,7 @@ internal sealed class TableSizes
         using var batch = new WriteBatch();
         DropOld(database, batch);
         using var cursor = new Cursor(database, Family.Rows, snapshot: 0, [], [byte.MaxValue]);
-        for (var stands = cursor.First(); stands; stands = cursor.Next())
+        for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
         {
             if (cleared.RevisionOf(cursor.Key, RowRecord.RevisionOf(cursor.Value)) == 0)
             {

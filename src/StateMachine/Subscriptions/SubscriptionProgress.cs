@@ -30,7 +30,7 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPlace Reached)
 
     private const byte Format = 1;
     private const byte FormatWithParked = 2;
-    private const int LongestReason = 4096;
+    private const int MaxReasonLength = 4096;
 
     /// <summary>
     /// The progress after a restore that can't determine it. No history has revision 0, so the subscription counts as
@@ -94,7 +94,7 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPlace Reached)
             RowsAt = rowsAt,
             LastClaim = reader.I64("last claim"),
             FailingSince = reader.I64("time of the first failure"),
-            Pause = reader.Text(LongestReason, "reason") is { Length: > 0 } reason ? reason : null,
+            Pause = reader.Text(MaxReasonLength, "reason") is { Length: > 0 } reason ? reason : null,
             LaneRule = format == Format ? 0 : (ulong)reader.I64("rule of the lanes"),
             Parked = format == Format ? [] : ReadParked(ref reader),
             Open = ReadOpen(ref reader),
@@ -112,7 +112,7 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPlace Reached)
         }
 
         writer.I64(FailingSince);
-        writer.Text(Pause ?? "", LongestReason, "a reason is a sentence");
+        writer.Text(Pause ?? "", MaxReasonLength, "a reason is a sentence");
         if (!Parked.IsEmpty)
         {
             WriteParked(writer);
@@ -121,12 +121,12 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPlace Reached)
         var revision = 0L;
         foreach (var open in Open)
         {
-            WriteShort(writer, open.Place.Revision - revision);
-            WriteShort(writer, open.Place.Position);
-            WriteShort(writer, (2L * open.Attempts) + (open.IsLetter ? 1 : 0));
-            WriteShort(writer, open.Due);
-            WriteShort(writer, open.Claim);
-            WriteShort(writer, open.Returned);
+            WriteVarint(writer, open.Place.Revision - revision);
+            WriteVarint(writer, open.Place.Position);
+            WriteVarint(writer, (2L * open.Attempts) + (open.IsLetter ? 1 : 0));
+            WriteVarint(writer, open.Due);
+            WriteVarint(writer, open.Claim);
+            WriteVarint(writer, open.Returned);
             revision = open.Place.Revision;
         }
 
@@ -136,22 +136,22 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPlace Reached)
     private void WriteParked(ByteWriter writer)
     {
         writer.I64((long)LaneRule);
-        WriteShort(writer, Parked.Length);
+        WriteVarint(writer, Parked.Length);
         foreach (var (lane, from) in Parked)
         {
             writer.I64((long)lane);
-            WriteShort(writer, from.Revision);
-            WriteShort(writer, from.Position);
+            WriteVarint(writer, from.Revision);
+            WriteVarint(writer, from.Position);
         }
     }
 
     private static ImmutableArray<ParkedLane> ReadParked(ref SpanReader reader)
     {
         var lanes = ImmutableArray.CreateBuilder<ParkedLane>();
-        for (var left = ReadShort(ref reader); left > 0; left--)
+        for (var left = ReadVarint(ref reader); left > 0; left--)
         {
             var lane = (ulong)reader.I64("lane");
-            lanes.Add(new ParkedLane(lane, new EventPlace(ReadShort(ref reader), ReadShort(ref reader))));
+            lanes.Add(new ParkedLane(lane, new EventPlace(ReadVarint(ref reader), ReadVarint(ref reader))));
         }
 
         return lanes.ToImmutable();
@@ -163,19 +163,19 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPlace Reached)
         var revision = 0L;
         while (!reader.AtEnd)
         {
-            revision += ReadShort(ref reader);
-            var place = new EventPlace(revision, ReadShort(ref reader));
-var attempts = ReadShort(ref reader);
-            var due = ReadShort(ref reader);
-var claim = ReadShort(ref reader);
-var returned = ReadShort(ref reader);
+            revision += ReadVarint(ref reader);
+            var place = new EventPlace(revision, ReadVarint(ref reader));
+var attempts = ReadVarint(ref reader);
+            var due = ReadVarint(ref reader);
+var claim = ReadVarint(ref reader);
+var returned = ReadVarint(ref reader);
             events.Add(new OpenEvent(place, (int)(attempts / 2), due, claim, returned, IsLetter: attempts % 2 == 1));
         }
 
         return events.ToImmutable();
     }
 
-    private static void WriteShort(ByteWriter writer, long number)
+    private static void WriteVarint(ByteWriter writer, long number)
     {
         var rest = (ulong)number;
         for (; rest >= 0x80; rest >>= 7)
@@ -186,7 +186,7 @@ var returned = ReadShort(ref reader);
         writer.U8((byte)rest);
     }
 
-    private static long ReadShort(ref SpanReader reader)
+    private static long ReadVarint(ref SpanReader reader)
     {
         var number = 0L;
         for (var shift = 0; ; shift += 7)

@@ -12,8 +12,8 @@ internal static class ClearingCodec
     {
         Invariant.Holds(clearing.Table[0] != '$', "system tables are not cleared");
         writer.WriteTable(clearing.Table);
-        writer.WriteKey(clearing.Range.Start.Span, least: 0);
-        writer.WriteKey(clearing.Range.End.Span, least: 0);
+        writer.WriteKey(clearing.Range.Start.Span, minLength: 0);
+        writer.WriteKey(clearing.Range.End.Span, minLength: 0);
         writer.I64(clearing.Known.Revision);
         writer.I64(clearing.Known.Size.Rows);
         writer.I64(clearing.Known.Size.Bytes);
@@ -24,7 +24,7 @@ internal static class ClearingCodec
     {
         var table = reader.ReadTable();
         reader.Require(table[0] != '$', "a system table is cleared");
-        var range = new KeyRange(reader.ReadKey(least: 0), reader.ReadKey(least: 0));
+        var range = new KeyRange(reader.ReadKey(minLength: 0), reader.ReadKey(minLength: 0));
         var known = new KnownSize(reader.I64("revision"), new TableSize(reader.I64("rows"), reader.I64("bytes")));
         reader.Require(known is { Revision: >= 0, Size: { Rows: >= 0, Bytes: >= 0 } }, "what the range held is negative");
         return new Clearing(TransactionCodec.Read(ref reader), table, range, known);

@@ -32,7 +32,7 @@ internal static class ConditionEvaluation
         {
             var keys = new KeyRange(condition.Key, end);
             var isAny = false;
-            foreach (var row in rows.Walk(condition.Table, keys, withValues: false))
+            foreach (var row in rows.Scan(condition.Table, keys, withValues: false))
             {
                 isAny = true;
                 var holds = ReadsValue(condition)
@@ -57,7 +57,7 @@ internal static class ConditionEvaluation
                 return HasColumn(condition, rows.Find(condition.Table, condition.Key.Span));
         }
 
-        return IsTrue(condition, rows.Look(condition.Table, condition.Key.Span));
+        return IsTrue(condition, rows.GetMetadata(condition.Table, condition.Key.Span));
     }
 
     /// <summary>Whether a condition is true of one row of its range.</summary>
@@ -72,16 +72,16 @@ internal static class ConditionEvaluation
     public static bool ReadsValue(Condition condition) => condition.Subject
         is ConditionSubject.Value or ConditionSubject.Amount or ConditionSubject.Column or ConditionSubject.ColumnOr;
 
-    private static bool IsTrue(Condition condition, RowMetadata held)
+    private static bool IsTrue(Condition condition, RowMetadata metadata)
     {
         return condition.Subject switch
         {
-            ConditionSubject.Revision => Holds(held.Revision, condition),
-            ConditionSubject.Version => Holds(held.Version, condition),
-            ConditionSubject.Created => Holds(held.Created, condition),
-            ConditionSubject.Exists => Holds(held.Exists ? 1 : 0, condition),
-            ConditionSubject.Lease => Holds(held.Lease, condition),
-            ConditionSubject.RevisionIn => IsIn(held, condition.Operand.Span) == (condition.Comparison == Comparison.Equal),
+            ConditionSubject.Revision => Holds(metadata.Revision, condition),
+            ConditionSubject.Version => Holds(metadata.Version, condition),
+            ConditionSubject.Created => Holds(metadata.Created, condition),
+            ConditionSubject.Exists => Holds(metadata.Exists ? 1 : 0, condition),
+            ConditionSubject.Lease => Holds(metadata.Lease, condition),
+            ConditionSubject.RevisionIn => IsIn(metadata, condition.Operand.Span) == (condition.Comparison == Comparison.Equal),
             _ => throw new InvariantException($"unknown subject {condition.Subject}"),
         };
     }
@@ -89,11 +89,11 @@ internal static class ConditionEvaluation
     private static bool Holds(long found, Condition condition) =>
         Comparisons.Holds(found.CompareTo(condition.Number), condition.Comparison);
 
-    private static bool IsIn(in RowMetadata held, ReadOnlySpan<byte> revisions)
+    private static bool IsIn(in RowMetadata metadata, ReadOnlySpan<byte> revisions)
     {
-        for (; held.Exists && !revisions.IsEmpty; revisions = revisions[8..])
+        for (; metadata.Exists && !revisions.IsEmpty; revisions = revisions[8..])
         {
-            if (BinaryPrimitives.ReadInt64LittleEndian(revisions) == held.Revision)
+            if (BinaryPrimitives.ReadInt64LittleEndian(revisions) == metadata.Revision)
             {
                 return true;
             }
@@ -108,16 +108,16 @@ internal static class ConditionEvaluation
 
     private static bool HasAmount(Condition condition, Row? row)
     {
-        Invariant.Holds(DecimalText.TryParse(condition.Operand.Span, out var named), "an amount is a number");
+        Invariant.Holds(DecimalText.TryParse(condition.Operand.Span, out var operand), "an amount is a number");
         return DecimalText.TryParse(row is null ? "0"u8 : row.Value.Span, out var found)
-            ? Comparisons.Holds(found.CompareTo(named), condition.Comparison)
+            ? Comparisons.Holds(found.CompareTo(operand), condition.Comparison)
             : condition.Comparison == Comparison.NotEqual;
     }
 
     private static bool HasColumn(Condition condition, Row? row)
     {
         using var found = row is null ? null : UserJson.TryParse(row.Value);
-        using var named = UserJson.TryParse(condition.Operand);
+        using var operand = UserJson.TryParse(condition.Operand);
         using var missing = condition.Missing.IsEmpty ? null : UserJson.TryParse(condition.Missing);
         var column = default(JsonElement);
         if (found?.RootElement.ValueKind == JsonValueKind.Object
@@ -126,6 +126,6 @@ internal static class ConditionEvaluation
             column = missing?.RootElement ?? default;
         }
 
-        return JsonValues.Holds(column, condition.Comparison, named?.RootElement ?? default);
+        return JsonValues.Holds(column, condition.Comparison, operand?.RootElement ?? default);
     }
 }

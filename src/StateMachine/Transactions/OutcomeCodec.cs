@@ -47,8 +47,8 @@ public static class OutcomeCodec
             case Outcome.Deleted deleted:
                 writer.I64(deleted.Count);
                 break;
-            case Outcome.Refused refused:
-                writer.I64(refused.RowRevision);
+            case Outcome.Refused rejected:
+                writer.I64(rejected.RowRevision);
                 break;
             case Outcome.Transacted transacted:
                 writer.Flag(transacted.Succeeded);

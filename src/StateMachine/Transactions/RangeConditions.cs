@@ -91,11 +91,11 @@ internal sealed class RangeConditions
             for (var at = 0; at < bounds.Count; at++)
             {
                 var isLast = at == bounds.Count - 1;
-                var part = new KeyRange(bounds[at], isLast ? default : bounds[at + 1]);
-                if (isLast || !part.Start.Span.SequenceEqual(part.End.Span))
+                var segment = new KeyRange(bounds[at], isLast ? default : bounds[at + 1]);
+                if (isLast || !segment.Start.Span.SequenceEqual(segment.End.Span))
                 {
-                    var open = table.Where(one => Covers(one, part.Start.Span) && holds.GetValueOrDefault(one, true));
-                    Decide(table.Key, part, [.. open], holds);
+                    var undecided = table.Where(one => Covers(one, segment.Start.Span) && holds.GetValueOrDefault(one, true));
+                    Decide(table.Key, segment, [.. undecided], holds);
                 }
             }
         }
@@ -103,27 +103,27 @@ internal sealed class RangeConditions
         return holds;
     }
 
-    private void Decide(string table, KeyRange part, List<Condition> open, Dictionary<Condition, bool> holds)
+    private void Decide(string table, KeyRange segment, List<Condition> undecided, Dictionary<Condition, bool> holds)
     {
-        if (open.Count == 0)
+        if (undecided.Count == 0)
         {
             return;
         }
 
         var hasRows = false;
-        foreach (var row in _rows.Walk(table, part, withValues: open.Exists(ConditionEvaluation.ReadsValue)))
+        foreach (var row in _rows.Scan(table, segment, withValues: undecided.Exists(ConditionEvaluation.ReadsValue)))
         {
             hasRows = true;
-            for (var at = open.Count - 1; at >= 0; at--)
+            for (var at = undecided.Count - 1; at >= 0; at--)
             {
-                if (!ConditionEvaluation.IsTrueOf(open[at], row))
+                if (!ConditionEvaluation.IsTrueOf(undecided[at], row))
                 {
-                    holds[open[at]] = false;
-                    open.RemoveAt(at);
+                    holds[undecided[at]] = false;
+                    undecided.RemoveAt(at);
                 }
             }
 
-            if (open.Count == 0)
+            if (undecided.Count == 0)
             {
                 return;
             }
@@ -131,7 +131,7 @@ internal sealed class RangeConditions
 
         if (hasRows)
         {
-            open.ForEach(condition => holds[condition] = true);
+            undecided.ForEach(condition => holds[condition] = true);
         }
     }
 }

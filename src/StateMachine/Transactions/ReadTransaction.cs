@@ -14,7 +14,7 @@ namespace RaftCluster.StateMachine;
 public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fence> fences, IRowReader view)
 {
     /// <summary>How many rows a step counts at most.</summary>
-    private const int RowsOfStep = 1000;
+    private const int RowsPerStep = 1000;
 
     private readonly ViewLookup _rows = new(view);
     private readonly ReadAllowance _allowance = new();
@@ -24,7 +24,7 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
     public Outcome Outcome => _outcome ?? throw new InvariantException("a transaction has an outcome when its last step is done");
 
     /// <summary>The number of rows that its ranges have scanned.</summary>
-    public long Walked => _allowance.Walked;
+    public long RowsScanned => _allowance.RowsScanned;
 
     /// <summary>The approximate size of its response so far, in bytes.</summary>
     public long Bytes => _allowance.Bytes;
@@ -39,9 +39,9 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
         var revision = view.Position.Revision;
         foreach (var fence in fences)
         {
-            if (HoldersFence(fence.Lock) is var holders && holders != fence.Number)
+            if (CurrentFence(fence.Lock) is var currentFence && currentFence != fence.Number)
             {
-                _outcome = new Outcome.Fenced(revision, fence.Lock, holders);
+                _outcome = new Outcome.Fenced(revision, fence.Lock, currentFence);
                 yield break;
             }
         }
@@ -63,7 +63,7 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
         foreach (var operation in branch)
         {
             OperationResult? result = null;
-            foreach (var step in Do(operation))
+            foreach (var step in Run(operation))
             {
                 result = step;
                 yield return results.Count;
@@ -81,13 +81,13 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
         _outcome = new Outcome.Transacted(revision, succeeded, results.MoveToImmutable());
     }
 
-    private long HoldersFence(string name) =>
-        _rows.Find(SystemTables.Locks, Encoding.UTF8.GetBytes(name)) is { } row ? LockRules.HoldersFence(row.Value.Span) : 0;
+    private long CurrentFence(string name) =>
+        _rows.Find(SystemTables.Locks, Encoding.UTF8.GetBytes(name)) is { } row ? LockRules.CurrentFence(row.Value.Span) : 0;
 
     /// <summary>
     /// The steps of an operation. The last one yields the result, unless the read budget was exceeded.
     /// </summary>
-    private IEnumerable<OperationResult?> Do(Operation operation) => operation switch
+    private IEnumerable<OperationResult?> Run(Operation operation) => operation switch
     {
         Operation.Get get => [Get(get)],
         Operation.Range { CountOnly: true } range => Count(range),
@@ -106,12 +106,12 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
     {
         var rest = new KeyRange(range.Start, range.End);
 var count = 0L;
-        var all = view.CountAtOnce(range.Table, rest, view.Position.Revision);
+        var all = view.CountFromIndex(range.Table, rest, view.Position.Revision);
         while (true)
         {
-            var step = all ?? view.Count(range.Table, ref rest, view.Position.Revision, RowsOfStep);
+            var step = all ?? view.Count(range.Table, ref rest, view.Position.Revision, RowsPerStep);
             count += step;
-            if (!_allowance.Walk(step) || all is not null || step < RowsOfStep)
+            if (!_allowance.TryScan(step) || all is not null || step < RowsPerStep)
             {
                 yield return new OperationResult.Ranged([], count, More: false);
                 yield break;
@@ -127,14 +127,14 @@ var count = 0L;
         var more = false;
         foreach (var row in view.Range(range.Table, new KeyRange(range.Start, range.End), view.Position.Revision, range.Descending))
         {
-            var shown = range.KeysOnly ? row with { Value = default } : row;
+            var returned = range.KeysOnly ? row with { Value = default } : row;
             more = found.Count == range.Limit;
-            if (more || !_allowance.Walk(shown))
+            if (more || !_allowance.TryScan(returned))
             {
                 break;
             }
 
-            found.Add(shown);
+            found.Add(returned);
             yield return null;
         }
 
@@ -144,7 +144,7 @@ var count = 0L;
     /// <summary>The rows of the view.</summary>
     private sealed class ViewLookup(IRowReader view) : IRowLookup
     {
-        public RowMetadata Look(string table, ReadOnlySpan<byte> key) =>
+        public RowMetadata GetMetadata(string table, ReadOnlySpan<byte> key) =>
             Find(table, key) is { } row ? new RowMetadata(row.Revision, row.Created, row.Version, row.Lease) : RowMetadata.None;
 
         public long BytesFound { get; private set; }
@@ -156,7 +156,7 @@ var count = 0L;
             return row;
         }
 
-        public IEnumerable<Row> Walk(string table, KeyRange range, bool descending, bool withValues) =>
+        public IEnumerable<Row> Scan(string table, KeyRange range, bool descending, bool withValues) =>
             view.Range(table, range, view.Position.Revision, descending);
     }
 }

@@ -26,7 +26,7 @@ internal static class TransactionEvaluation
         var revision = rows.Revision - 1;
         foreach (var requirement in transaction.Requires)
         {
-            if (rows.Look(SystemTables.Tables, Encoding.UTF8.GetBytes(requirement.Table)).Revision != requirement.Revision)
+            if (rows.GetMetadata(SystemTables.Tables, Encoding.UTF8.GetBytes(requirement.Table)).Revision != requirement.Revision)
             {
                 return new Outcome.Failed(revision, FailureKind.TableChanged, -1, requirement.Table);
             }
@@ -39,7 +39,7 @@ internal static class TransactionEvaluation
         var context = new OperationContext(rows, guards, fences, shared, Decisions.Of(branch, rows, ranges));
         foreach (var operation in branch)
         {
-            if (context.TryDo(operation) is { } result)
+            if (context.TryRun(operation) is { } result)
             {
                 results.Add(result);
                 continue;
@@ -59,16 +59,16 @@ internal static class TransactionEvaluation
 
     /// <summary>The rejection of a write that lacks a lock.</summary>
     public static Outcome.Fenced Fenced(Overlay rows, long revision, string name) =>
-        new(revision, name, HoldersFence(rows, name));
+        new(revision, name, CurrentFence(rows, name));
 
     /// <summary>The fence of a lock's present holder; 0 when there is none.</summary>
-    public static long HoldersFence(Overlay rows, string name) =>
-        rows.Find(SystemTables.Locks, Encoding.UTF8.GetBytes(name)) is { } row ? LockRules.HoldersFence(row.Value.Span) : 0;
+    public static long CurrentFence(Overlay rows, string name) =>
+        rows.Find(SystemTables.Locks, Encoding.UTF8.GetBytes(name)) is { } row ? LockRules.CurrentFence(row.Value.Span) : 0;
 
     /// <summary>Removes the implicit leases, which puts created, that no longer have any rows.</summary>
     public static void EndUnusedLeases(Overlay rows)
     {
-        foreach (var lease in rows.Lists.Left)
+        foreach (var lease in rows.Lists.LeasesWithRemovals)
         {
             var key = LeaseRecord.KeyOf(lease);
             if (rows.Find(SystemTables.Leases, key) is { } row

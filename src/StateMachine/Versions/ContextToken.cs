@@ -21,15 +21,15 @@ public static class ContextToken
     private const int CheckLength = 4;
 
     /// <summary>The maximum number of origins in a token.</summary>
-    private const int MostOrigins = 1000;
+    private const int MaxOrigins = 1000;
 
     /// <summary>Makes a token.</summary>
     /// <param name="seen">The version vector that was read.</param>
-    /// <param name="place">Identifies the row: the same bytes for the same row.</param>
-    public static string Write(Seen seen, ReadOnlySpan<byte> place)
+    /// <param name="rowId">Identifies the row: the same bytes for the same row.</param>
+    public static string Write(VersionVector seen, ReadOnlySpan<byte> rowId)
     {
         var origins = seen.Origins;
-        Invariant.Holds(origins.Length <= MostOrigins, "a token names no more origins than its limit");
+        Invariant.Holds(origins.Length <= MaxOrigins, "a token names no more origins than its limit");
         var bytes = new byte[HeadLength + (OriginLength * origins.Length) + CheckLength];
         var writer = new SpanWriter(bytes);
         writer.U8(Format);
@@ -40,19 +40,19 @@ public static class ContextToken
             writer.I64(number);
         }
 
-        writer.U32(CheckOf(bytes.AsSpan(..^CheckLength), place));
+        writer.U32(CheckOf(bytes.AsSpan(..^CheckLength), rowId));
         writer.AssertFull();
         return Base64Url.EncodeToString(bytes);
     }
 
     /// <summary>Reads a token.</summary>
     /// <param name="token">The text that the client sent.</param>
-    /// <param name="place">Identifies the row that it was sent for.</param>
+    /// <param name="rowId">Identifies the row that it was sent for.</param>
     /// <returns>The version vector; null if the token is invalid, or for another row.</returns>
-    public static Seen? Read(string token, ReadOnlySpan<byte> place)
+    public static VersionVector? Read(string token, ReadOnlySpan<byte> rowId)
     {
-        var longest = HeadLength + (OriginLength * MostOrigins) + CheckLength;
-        if (!Base64Url.IsValid(token, out var length) || length < HeadLength + CheckLength || length > longest)
+        var maxLength = HeadLength + (OriginLength * MaxOrigins) + CheckLength;
+        if (!Base64Url.IsValid(token, out var length) || length < HeadLength + CheckLength || length > maxLength)
         {
             return null;
         }
@@ -61,7 +61,7 @@ public static class ContextToken
         var count = BinaryPrimitives.ReadUInt16LittleEndian(bytes[1..]);
         if (bytes[0] != Format
             || bytes.Length != HeadLength + (OriginLength * count) + CheckLength
-            || BinaryPrimitives.ReadUInt32LittleEndian(bytes[^CheckLength..]) != CheckOf(bytes[..^CheckLength], place))
+            || BinaryPrimitives.ReadUInt32LittleEndian(bytes[^CheckLength..]) != CheckOf(bytes[..^CheckLength], rowId))
         {
             return null;
         }
@@ -74,9 +74,9 @@ public static class ContextToken
         }
 
         // Any client can compute the check, so the content must be validated too.
-        return origins.All(one => one.Number > 0) && origins.DistinctBy(one => one.Origin).Count() == count ? Seen.Of(origins) : null;
+        return origins.All(one => one.Number > 0) && origins.DistinctBy(one => one.Origin).Count() == count ? VersionVector.Of(origins) : null;
     }
 
-    private static uint CheckOf(ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> place) =>
-        (uint)XxHash3.HashToUInt64(bytes, (long)XxHash3.HashToUInt64(place));
+    private static uint CheckOf(ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> rowId) =>
+        (uint)XxHash3.HashToUInt64(bytes, (long)XxHash3.HashToUInt64(rowId));
 }

@@ -13,7 +13,7 @@ namespace RaftCluster.StateMachine.Versions;
 /// </remarks>
 public sealed class RowVersions
 {
-    private RowVersions(Seen seen, ImmutableArray<RowVersion> versions, MergedRow? merged = null) 
+    private RowVersions(VersionVector seen, ImmutableArray<RowVersion> versions, MergedRow? merged = null) 
 {
 Seen = seen;
 Versions = versions;
@@ -21,10 +21,10 @@ Merged = merged;
 }
 
     /// <summary>A row without any write.</summary>
-    public static RowVersions None { get; } = new(Seen.Nothing, []);
+    public static RowVersions None { get; } = new(VersionVector.Empty, []);
 
     /// <summary>The version vector of the row's writes. It always covers <see cref="Versions"/>.</summary>
-    public Seen Seen { get; }
+    public VersionVector Seen { get; }
 
     /// <summary>The versions that nothing has replaced, the newest first.</summary>
     public ImmutableArray<RowVersion> Versions { get; }
@@ -38,7 +38,7 @@ Merged = merged;
     /// <summary>Creates one from a version vector and versions.</summary>
     /// <param name="seen">The version vector.</param>
     /// <param name="versions">The versions, each with a stamp of its own, in any order.</param>
-    public static RowVersions Of(Seen seen, IEnumerable<RowVersion> versions)
+    public static RowVersions Of(VersionVector seen, IEnumerable<RowVersion> versions)
     {
         var sorted = versions.ToImmutableArray().Sort(static (one, two) => two.CompareTo(one));
         foreach (var version in sorted)
@@ -62,7 +62,7 @@ Merged = merged;
     /// <summary>Applies a write, which replaces exactly the versions that its writer had seen.</summary>
     /// <param name="replaced">What the writer had seen.</param>
     /// <param name="added">The new version; null when the row is only to be removed.</param>
-    public RowVersions Write(Seen replaced, RowVersion? added)
+    public RowVersions Write(VersionVector replaced, RowVersion? added)
     {
         var kept = Versions.Where(version => !replaced.Has(version.Stamp));
         return Of(Seen.With(replaced), added is null ? kept : kept.Append(added));
@@ -93,9 +93,9 @@ return Of(Merged.Merge(other.Merged));
         var kept = ImmutableArray.CreateBuilder<RowVersion>(Versions.Length + other.Versions.Length);
         foreach (var mine in Versions)
         {
-            if (other.Find(mine.Stamp) is { } its)
+            if (other.Find(mine.Stamp) is { } theirs)
             {
-                kept.Add(mine >= its ? mine : its);
+                kept.Add(mine >= theirs ? mine : theirs);
             }
             else if (!other.Seen.Has(mine.Stamp))
             {
@@ -103,11 +103,11 @@ return Of(Merged.Merge(other.Merged));
             }
         }
 
-        foreach (var its in other.Versions)
+        foreach (var theirs in other.Versions)
         {
-            if (Find(its.Stamp) is null && !Seen.Has(its.Stamp))
+            if (Find(theirs.Stamp) is null && !Seen.Has(theirs.Stamp))
             {
-                kept.Add(its);
+                kept.Add(theirs);
             }
         }
 

@@ -4,7 +4,7 @@ namespace RaftCluster.StateMachine.Versions;
 /// <param name="Time">In microseconds since 1970: the writer's clock, but later than every version that it replaced.</param>
 /// <param name="Origin">The id of the replica or site that wrote it.</param>
 /// <param name="Number">
-/// The number of the write at its origin. It only rises there, so a <see cref="Seen"/> needs only the highest.
+/// The number of the write at its origin. It only rises there, so a <see cref="VersionVector"/> needs only the highest.
 /// </param>
 public readonly record struct Stamp(long Time, ulong Origin, long Number) : IComparable<Stamp>
 {

@@ -72,12 +72,12 @@ public sealed class BoundedWorkTests
         var services = node.Node.Services;
         var release = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
         using var deadline = Deadline.Start(TimeSpan.FromMinutes(10), TimeProvider.System);
-        var holding = services.WriteTurns.RunAsync(
-            new OwnRequest(services), 16 << 20, () => release.Task, () => false, deadline);
+        var holding = services.WriteThrottle.RunAsync(
+            new InternalRequest(services), 16 << 20, () => release.Task, () => false, deadline);
 
         var walking = node.DoAsync(request.Replace("RANGE", _range, StringComparison.Ordinal));
 
-        await Eventually.HoldsAsync("it waits", () => services.WriteTurns.Waiting == 1);
+        await Eventually.HoldsAsync("it waits", () => services.WriteThrottle.Waiting == 1);
         await node.DoAsync("DELETE /v1/kv?prefix=other/");
         release.SetResult(true);
         await holding;
@@ -96,12 +96,12 @@ public sealed class BoundedWorkTests
         var services = node.Node.Services;
         var release = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
         using var deadline = Deadline.Start(TimeSpan.FromMinutes(10), TimeProvider.System);
-        var holding = services.WriteTurns.RunAsync(
-            new OwnRequest(services), 16 << 20, () => release.Task, () => false, deadline);
+        var holding = services.WriteThrottle.RunAsync(
+            new InternalRequest(services), 16 << 20, () => release.Task, () => false, deadline);
 
         var reading = node.DoAsync(For("long"));
 
-        await Eventually.HoldsAsync("it waits", () => services.WriteTurns.Waiting == 1);
+        await Eventually.HoldsAsync("it waits", () => services.WriteThrottle.Waiting == 1);
         await node.DoAsync(For("short"));
         release.SetResult(true);
         await holding;
@@ -119,12 +119,12 @@ public sealed class BoundedWorkTests
         var others = Enumerable.Range(0, 100).Select(at => services.LockVisits.Enter("busy", $"other{at}")).ToList();
         var release = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
         using var deadline = Deadline.Start(TimeSpan.FromMinutes(10), TimeProvider.System);
-        var holding = services.WriteTurns.RunAsync(
-            new OwnRequest(services), 16 << 20, () => release.Task, () => false, deadline);
+        var holding = services.WriteThrottle.RunAsync(
+            new InternalRequest(services), 16 << 20, () => release.Task, () => false, deadline);
 
         var waiter = node.DoAsync("PUT /v1/locks/busy?owner=x&ttl=1h&wait=1m");
 
-        await Eventually.HoldsAsync("it waits", () => services.WriteTurns.Waiting == 1);
+        await Eventually.HoldsAsync("it waits", () => services.WriteThrottle.Waiting == 1);
         await node.DoAsync("PUT /v1/locks/quiet?owner=x&ttl=1h&wait=1m");
         release.SetResult(true);
         await holding;
@@ -137,7 +137,7 @@ public sealed class BoundedWorkTests
     public async Task Scrape_of_the_metrics_waits_for_a_turn()
     {
         await using var node = await StartAsync();
-        var turns = node.Node.Services.ScrapeTurns;
+        var turns = node.Node.Services.ScrapeQueue;
         Assert.True(await turns.EnterAsync("other", cost: 1, TestContext.Current.CancellationToken));
 
         var scrape = node.SendAsync("GET /metrics");
@@ -157,13 +157,13 @@ public sealed class BoundedWorkTests
         using var deadline = Deadline.Start(TimeSpan.FromMinutes(10), TimeProvider.System);
         using var sent = new ManualResetEventSlim();
         var entered = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        var holding = Task.Run(() => services.LeaderlessTurns.RunAsync(
-            new OwnRequest(services), 16 << 20, Send, () => false, deadline).AsTask());
+        var holding = Task.Run(() => services.LeaderlessThrottle.RunAsync(
+            new InternalRequest(services), 16 << 20, Send, () => false, deadline).AsTask());
         await entered.Task;
 
         var large = node.DoAsync($"PUT /v1/tables/free/rows/large {{'v':'{new string('v', 100_000)}'}}");
 
-        await Eventually.HoldsAsync("it waits", () => services.LeaderlessTurns.Waiting == 1);
+        await Eventually.HoldsAsync("it waits", () => services.LeaderlessThrottle.Waiting == 1);
         await node.DoAsync("PUT /v1/tables/free/rows/small {}");
 
         // A write that waits for a silent replica gives its turn up before it ends.
@@ -184,7 +184,7 @@ public sealed class BoundedWorkTests
     public async Task New_leases_are_refused_while_the_others_fill_their_memory()
     {
         await using var node = await StartAsync();
-        node.Node.Services.MemoryForWrites.MostLeases = 2;
+        node.Node.Services.WriteMemoryLimits.MaxLeases = 2;
         await node.DoAsync("POST /v3/lease/grant {'TTL':3600,'ID':77}");
         await node.DoAsync("PUT /v1/locks/a?owner=x&ttl=1h");
 
@@ -205,7 +205,7 @@ public sealed class BoundedWorkTests
     {
         await using var node = await StartAsync();
         await node.DoAsync("PUT /v1/tables/sessions {}");
-        node.Node.Services.MemoryForWrites.MostLeases = 1;
+        node.Node.Services.WriteMemoryLimits.MaxLeases = 1;
         await node.DoAsync("POST /v3/lease/grant {'TTL':3600,'ID':77}");
 
         Assert.Equal(413, (await node.SendAsync(request)).Status);
@@ -223,7 +223,7 @@ public sealed class BoundedWorkTests
     public async Task Limited_tokens_leave_the_last_quarter_of_leases_to_others()
     {
         await using var node = await StartAsync();
-        node.Node.Services.MemoryForWrites.MostLeases = 4;
+        node.Node.Services.WriteMemoryLimits.MaxLeases = 4;
         var app = await node.MakeTokenAsync("app", "{'role':'write','on':['kv/app/']}");
         for (var made = 0; made < 3; made++)
         {
@@ -249,7 +249,7 @@ public sealed class BoundedWorkTests
 
         // The read is among the long ones already, and no other waits for its thread.
         var pace = new Pace(node.Node.Services.LongReads);
-        await pace.GoOnAsync(CancellationToken.None);
+        await pace.YieldAsync(CancellationToken.None);
 
         await Assert.ThrowsAsync<OperationCanceledException>(
             async () => await TransactionPath.FindAsync(rows, request, pace, new CancellationToken(canceled: true)));
@@ -267,15 +267,15 @@ public sealed class BoundedWorkTests
         await node.DoAsync($"PUT /v1/tables/t/rows/long {{'text':'{text}'}}");
         await node.DoAsync($"PUT /v1/kv/log {text}");
         using var deadline = Deadline.Start(TimeSpan.FromMinutes(10), TimeProvider.System);
-        var holding = services.WriteTurns.RunAsync(
-            new OwnRequest(services), 16 << 20, () => slow.Task, () => false, deadline);
+        var holding = services.WriteThrottle.RunAsync(
+            new InternalRequest(services), 16 << 20, () => slow.Task, () => false, deadline);
         var large = Task.WhenAll(
             node.DoAsync($"PUT /v1/kv/a {text}"),
             node.DoAsync("PATCH /v1/tables/t/rows/long {'n':1}"),
             node.DoAsync("POST /v1/txn {'then':[{'op':'patch','table':'t','key':'long','value':{'n':2}}]}"),
             node.DoAsync("POST /v1/txn {'then':[{'op':'append','key':'log','value':'x'}]}"),
             node.DoAsync($"POST /v1/batch {{'items':[{{'op':'put','key':'b','value':'{text}'}}]}}"));
-        await Eventually.HoldsAsync("the large writes wait", () => services.WriteTurns.Waiting == 5);
+        await Eventually.HoldsAsync("the large writes wait", () => services.WriteThrottle.Waiting == 5);
 
         await node.DoAsync("PUT /v1/kv/small x");
 

@@ -22,9 +22,9 @@ public sealed class ObjectReaderTests
             reader.Fail("a", "is missing");
         }
 
-        reader.Switch("b");
+        reader.Flag("b");
         reader.End();
 
-        Assert.Equal(place, reader.Fault?.Place);
+        Assert.Equal(place, reader.Fault?.Path);
     }
 }

@@ -109,16 +109,16 @@ public sealed class RequestTests
         await ExpectAsync(mayWrite, request => BatchWrite.RunAsync(request, items, []));
         await ExpectAsync(mayWrite, request => LockRequests.AcquireAsync(request, new("a", "me", 60_000, Queue: false, []), TimeSpan.Zero));
         await ExpectAsync(mayWrite,
-            request => CopyRowRequests.PutAsync(request, carts, key, row, ttlMs: null, repetition: null, default));
-        await ExpectAsync(mayRead, request => CopyRowRequests.ReadAsync(request, carts, key, default, allVersions: false));
+            request => ReplicaRowRequests.PutAsync(request, carts, key, row, ttlMs: null, retry: null, default));
+        await ExpectAsync(mayRead, request => ReplicaRowRequests.ReadAsync(request, carts, key, default, allVersions: false));
         await ExpectAsync(mayRead, request => ReadPath.RunAsync(request, new LockLookup("a")));
         await ExpectAsync(
             mayRead && prefix == "", request => ConflictRequests.ListAsync(request, "carts", [], null, 1));
         var others = (await node.PutAsync("z?ttl=1h", "x")).Json.GetProperty("lease").GetInt64();
         await ExpectAsync(mayRead && prefix == "", request => LeaseRequests.ReadAsync(request, others));
-        await ExpectAsync(mayRead && prefix == "", request => CopyTableRequests.SurveyAsync(request, "carts"));
+        await ExpectAsync(mayRead && prefix == "", request => ReplicaTableRequests.SurveyAsync(request, "carts"));
         await ExpectAsync(true, request => ClusterRequests.ChangeMembersAsync(request, change: null, body: default));
-        await ExpectAsync(false, request => CopyTableRequests.CompareAsync(request, "carts", acceptsLoss: true));
+        await ExpectAsync(false, request => ReplicaTableRequests.CompareAsync(request, "carts", acceptsLoss: true));
         await ExpectAsync(false, request => LeadershipRequests.TransferAsync(request, to: null, []));
         await ExpectAsync(false, request => LeadershipRequests.DrainAsync(request, id: null, drained: true, []));
         await ExpectAsync(false, request => BackupRequest.RunAsync(request, since: null));
@@ -135,7 +135,7 @@ public sealed class RequestTests
 
     private static TransactionInput Parse(string json)
     {
-        Assert.Null(TransactionInput.Read(JsonElement.Parse(json), longestValue: 100, out var input));
+        Assert.Null(TransactionInput.Read(JsonElement.Parse(json), maxValueLength: 100, out var input));
         return input;
     }
 
@@ -163,7 +163,7 @@ public sealed class RequestTests
 
         public override CancellationToken Aborted => TestContext.Current.CancellationToken;
 
-        public override ValueTask AnswerAsync(Result result)
+        public override ValueTask RespondAsync(Result result)
         {
             Result = result;
             return default;

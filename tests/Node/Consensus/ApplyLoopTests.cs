@@ -191,11 +191,11 @@ public sealed class ApplyLoopTests
 
         public void Flush() => _inner.Flush();
 
-        public long SweepHistory(long most, CancellationToken stop) => _inner.SweepHistory(most, stop);
+        public long SweepHistory(long max, CancellationToken stop) => _inner.SweepHistory(max, stop);
 
         public AppliedPosition Checkpoint(string folder) => _inner.Checkpoint(folder);
 
-        public void SwitchTo(string folder, Action? left = null) => _inner.SwitchTo(folder, left);
+        public void SwitchTo(string folder, Action? onReleased = null) => _inner.SwitchTo(folder, onReleased);
 
         public void Go() => _go.Set();
 

@@ -41,7 +41,7 @@ public sealed class ClusterClockTests
         Assert.Equal(Noon + TimeSpan.FromMinutes(1), clock.GetUtcNow());
 
         // A virtual machine that was paused: its steady clock stood still, and the other one was set. Nobody can tell but by its staying so.
-        _own.Pass(ClusterClock.Settled);
+        _own.Pass(ClusterClock.JumpHoldTime);
         Assert.Equal(_own.GetUtcNow(), clock.GetUtcNow());
     }
 
@@ -54,7 +54,7 @@ public sealed class ClusterClockTests
         Assert.Equal(Noon, clock.GetUtcNow());
 
         // Those of machines that were paused together stay there.
-        _own.Pass(ClusterClock.Settled);
+        _own.Pass(ClusterClock.JumpHoldTime);
         Hear(clock, _own.GetUtcNow(), "n2", "n3");
         Assert.Equal(_own.GetUtcNow(), clock.GetUtcNow());
     }
@@ -107,7 +107,7 @@ public sealed class ClusterClockTests
             _own.Pass(TimeSpan.FromSeconds(1.02));
             var now = Noon + TimeSpan.FromSeconds(second);
             clock.Observe("n2", now, _own.GetTimestamp(), confirmed: now);
-            if (second > ClusterClock.Remembered.TotalSeconds)
+            if (second > ClusterClock.SampleLifetime.TotalSeconds)
             {
                 Assert.Equal(now, clock.GetUtcNow());
             }
@@ -122,8 +122,8 @@ public sealed class ClusterClockTests
         clock.Observe("n2", _own.GetUtcNow(), _own.GetTimestamp(), confirmed: Noon);
         Assert.Equal(Noon, clock.GetUtcNow());
 
-        _own.Pass(ClusterClock.Settled);
-        clock.Observe("n2", _own.GetUtcNow(), _own.GetTimestamp(), confirmed: Noon + ClusterClock.Settled);
+        _own.Pass(ClusterClock.JumpHoldTime);
+        clock.Observe("n2", _own.GetUtcNow(), _own.GetTimestamp(), confirmed: Noon + ClusterClock.JumpHoldTime);
         Assert.Equal(_own.GetUtcNow(), clock.GetUtcNow());
     }
 

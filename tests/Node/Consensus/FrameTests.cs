@@ -92,14 +92,14 @@ public sealed class FrameTests
     public void Two_nodes_speak_the_newest_protocol_that_both_know(int low, int high, int otherLow, int otherHigh, int? common)
     {
         var (one, other) = (new ProtocolRange((ushort)low, (ushort)high), new ProtocolRange((ushort)otherLow, (ushort)otherHigh));
-        Assert.Equal(common, one.With(other));
-        Assert.Equal(common, other.With(one));
+        Assert.Equal(common, one.NewestCommon(other));
+        Assert.Equal(common, other.NewestCommon(one));
     }
 
     [Fact]
     public void A_hello_of_something_else_is_refused()
     {
-        var hello = Frame.Hello(new Frame.HelloBody(ProtocolRange.Own, 1, PeerChannel.Votes, 1, "n1", "n2", 0, 2));
+        var hello = Frame.Hello(new Frame.HelloBody(ProtocolRange.Local, 1, PeerChannel.Votes, 1, "n1", "n2", 0, 2));
         hello[Frame.HeadLength]++;
         Assert.Throws<InvalidDataException>(() => Frame.ReadHello(hello.AsSpan(Frame.HeadLength)));
     }

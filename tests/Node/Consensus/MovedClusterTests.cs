@@ -22,7 +22,7 @@ public sealed class MovedClusterTests
         string[] ids = [.. cluster.Members.Select(member => member.Id)];
         PeerAddress At(string id) => cluster.Members[(Array.IndexOf(ids, id) + 1) % ids.Length].Peer;
         cluster.ListenAt = member => At(member.Id).ToEndPoint();
-        cluster.Tune = options => options with { Elsewhere = At };
+        cluster.Tune = options => options with { AlternativeAddress = At };
         foreach (var id in ids)
         {
             await cluster.StartAsync(id);

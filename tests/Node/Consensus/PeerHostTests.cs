@@ -40,7 +40,7 @@ public sealed class PeerHostTests : IDisposable
         _answer = () => Task.FromResult<IPAddress[]>([_second]);
         Assert.Equal(_first, await ConnectAsync(host)); // One answer does for a second.
         Assert.Equal(1, _asked);
-        _time.Advance(PeerHost.Fresh);
+        _time.Advance(PeerHost.CacheTime);
         Assert.Equal(_second, await ConnectAsync(host));
     }
 
@@ -50,26 +50,26 @@ public sealed class PeerHostTests : IDisposable
         Listen(_first);
         var host = Host();
         Assert.Equal(SocketError.HostNotFound, (await Assert.ThrowsAsync<SocketException>(() => ConnectAsync(host))).SocketErrorCode);
-        _time.Advance(PeerHost.Fresh);
+        _time.Advance(PeerHost.CacheTime);
         _answer = () => Task.FromResult<IPAddress[]>([_first]);
         Assert.Equal(_first, await ConnectAsync(host));
 
-        _time.Advance(PeerHost.Fresh);
+        _time.Advance(PeerHost.CacheTime);
         _answer = () => throw new SocketException((int)SocketError.TryAgain);
         Assert.Equal(_first, await ConnectAsync(host));
-        _time.Advance(PeerHost.Fresh);
+        _time.Advance(PeerHost.CacheTime);
         _answer = () => Task.FromResult<IPAddress[]>([]);
         Assert.Equal(_first, await ConnectAsync(host));
 
         // Nor does it wait for one that does not answer.
-        _time.Advance(PeerHost.Fresh);
+        _time.Advance(PeerHost.CacheTime);
         var silent = new TaskCompletionSource<IPAddress[]>();
         _answer = () => silent.Task;
         var connecting = ConnectAsync(host);
         await EndToEnd.Cluster.Eventually.HoldsAsync("it asks", TimeSpan.FromSeconds(30), () => Task.FromResult(_asked == 5));
         while (!connecting.IsCompleted)
         {
-            _time.Advance(PeerHost.TimeLimit);
+            _time.Advance(PeerHost.LookupTimeout);
             await Task.Yield();
         }
 
@@ -90,7 +90,7 @@ public sealed class PeerHostTests : IDisposable
 
         // One that can't be reached may have the node behind it.
         _answer = () => Task.FromResult<IPAddress[]>([_first, IPAddress.Broadcast, _second]);
-        _time.Advance(PeerHost.Fresh);
+        _time.Advance(PeerHost.CacheTime);
         Assert.NotEqual(SocketError.ConnectionRefused, (await Assert.ThrowsAsync<SocketException>(() => ConnectAsync(host))).SocketErrorCode);
     }
 
@@ -135,7 +135,7 @@ public sealed class PeerHostTests : IDisposable
 
     private PeerHost MovedHost() => new(new PeerAddress("old.raft", _port), _ => Task.FromResult<IPAddress[]>([_first]), _time)
     {
-        Elsewhere = new(new PeerAddress("new.raft", _port), _ => Task.FromResult<IPAddress[]>([_second]), _time),
+        Alternative = new(new PeerAddress("new.raft", _port), _ => Task.FromResult<IPAddress[]>([_second]), _time),
     };
 
     private PeerHost Host() => new(

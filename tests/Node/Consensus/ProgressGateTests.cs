@@ -54,7 +54,7 @@ public sealed class ProgressGateTests
             await Assert.ThrowsAnyAsync<OperationCanceledException>(() => impatient);
         }
 
-        Assert.InRange(gate.Remembered, 1, 130);
+        Assert.InRange(gate.QueuedCount, 1, 130);
         gate.Advance(1);
         await patient;
     }

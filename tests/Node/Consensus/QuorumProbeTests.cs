@@ -66,7 +66,7 @@ public sealed class QuorumProbeTests
         _asked.Value = [];
         for (var after = 0; after < 3; after += Volatile.Read(ref hanging))
         {
-            Assert.Equal(cluster.LastIndex, await cluster.Proof.AskAsync(Cancellation));
+            Assert.Equal(cluster.LastIndex, await cluster.Proof.GetAsync(Cancellation));
             await Task.Yield();
         }
 

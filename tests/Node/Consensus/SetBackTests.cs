@@ -116,7 +116,7 @@ public sealed class SetBackTests
     public async Task Empty_majority_begins_no_cluster_when_all_voters_are_needed()
     {
         await using var cluster = TestCluster.Make(3);
-        cluster.Tune = options => options with { NeedsAllToBegin = true, Failover = FailoverMode.Manual };
+        cluster.Tune = options => options with { NeedsAllToBootstrap = true, Failover = FailoverMode.Manual };
         await cluster.StartAsync("n1");
         await cluster.StartAsync("n2");
         using var limit = new CancellationTokenSource(TestCluster.ElectionTimeout);
@@ -178,7 +178,7 @@ public sealed class SetBackTests
     {
         var lineage = new Lineage(1, 2, 3) { HistoryId = ulong.MaxValue };
         var testimony = new Testimony(new LogMark(4, 5), new LogMark(6, 7));
-        var hello = new Frame.HelloBody(ProtocolRange.Own, 77, PeerChannel.Votes, 8, "a", "b", 9, 6, lineage, testimony);
+        var hello = new Frame.HelloBody(ProtocolRange.Local, 77, PeerChannel.Votes, 8, "a", "b", 9, 6, lineage, testimony);
         var welcome = new Frame.WelcomeBody(8, 8, 6, lineage, 9, testimony);
 
         Assert.Equal(hello, Frame.ReadHello(Frame.Hello(hello).AsSpan(Frame.HeadLength)));
@@ -235,7 +235,7 @@ public sealed class SetBackTests
     private static long NotedTerm(string folder) => ReadCommitNote(folder, offset: sizeof(long));
 
     private static long ReadCommitNote(string folder, int offset) =>
-        SmallFile.Read(LocalDisk.Instance, Path.Combine(folder, CommitNote.FileName)) is { Length: > 0 } bytes
+        SmallFile.Read(LocalDisk.Instance, Path.Combine(folder, CommitMarker.FileName)) is { Length: > 0 } bytes
             ? BitConverter.ToInt64(bytes, offset)
             : 0;
 

@@ -19,9 +19,9 @@ public sealed class StateComparisonTests
     {
         Apply(1, 11);
         Apply(2, 22);
-        _states.Claimed("n1", new StateAt(1, 11));
-        _states.Claimed("n1", new StateAt(2, 22));
-        _states.Claimed("n1", default);
+        _states.CheckLeaderState("n1", new StateAt(1, 11));
+        _states.CheckLeaderState("n1", new StateAt(2, 22));
+        _states.CheckLeaderState("n1", default);
         Assert.Empty(_stops);
     }
 
@@ -30,7 +30,7 @@ public sealed class StateComparisonTests
     {
         Apply(1, 11);
         Apply(2, 22);
-        _states.Claimed("n1", new StateAt(1, 12));
+        _states.CheckLeaderState("n1", new StateAt(1, 12));
         var (code, why) = Assert.Single(_stops);
         Assert.Equal(ExitCode.Corrupt, code);
         Assert.Contains("after entry 1", why, StringComparison.Ordinal);
@@ -42,8 +42,8 @@ public sealed class StateComparisonTests
     public void A_claim_about_an_entry_that_is_not_applied_yet_is_compared_when_it_is()
     {
         Apply(1, 11);
-        _states.Claimed("n1", new StateAt(3, 34));
-        _states.Claimed("n1", new StateAt(4, 44));
+        _states.CheckLeaderState("n1", new StateAt(3, 34));
+        _states.CheckLeaderState("n1", new StateAt(4, 44));
         Apply(2, 22);
         Assert.Empty(_stops);
         Apply(3, 33);
@@ -58,9 +58,9 @@ public sealed class StateComparisonTests
             Apply(index, (UInt128)index);
         }
 
-        _states.Claimed("n1", new StateAt(1, 999));
+        _states.CheckLeaderState("n1", new StateAt(1, 999));
         Assert.Empty(_stops);
-        _states.Claimed("n1", new StateAt(4999, 999));
+        _states.CheckLeaderState("n1", new StateAt(4999, 999));
         Assert.Single(_stops);
     }
 

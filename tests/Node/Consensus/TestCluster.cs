@@ -178,7 +178,7 @@ internal sealed class TestCluster : IAsyncDisposable
             {
                 case MembershipAnswer.Done done:
                     return done.Now;
-                case MembershipAnswer.Refused { Reason: not (MembershipRefusal.ChangeInProgress or MembershipRefusal.LearnerBehind) } refused:
+                case MembershipAnswer.Refused { Reason: not (MembershipRejection.ChangeInProgress or MembershipRejection.LearnerBehind) } refused:
                     throw new InvalidOperationException($"{change}: {refused}");
                 case MembershipAnswer.Unknown unknown:
                     throw new InvalidOperationException($"{change}: {unknown}");

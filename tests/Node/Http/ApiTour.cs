@@ -180,8 +180,8 @@ internal static class ApiTour
         var node = await TestNode.LeaderAsync(options => options with { Wait = TimeSpan.FromMinutes(1), FeedProgress = TimeSpan.FromMilliseconds(20) });
         Assert.Equal(200, (await node.SendAsync("POST", "/v3/lease/grant", $$"""{"ID":"{{long.MaxValue}}","TTL":3600}""")).Status);
         node.Consensus.AnswerToChange = change => change is MemberChange.Raise
-            ? new MembershipAnswer.Refused(MembershipRefusal.MembersTooOld, "a member is too old")
-            : new MembershipAnswer.Refused(MembershipRefusal.NoSuchMember, "there is no such member");
+            ? new MembershipAnswer.Refused(MembershipRejection.MembersTooOld, "a member is too old")
+            : new MembershipAnswer.Refused(MembershipRejection.NoSuchMember, "there is no such member");
         return node;
     }
 

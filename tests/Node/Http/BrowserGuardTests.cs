@@ -69,6 +69,6 @@ public sealed class BrowserGuardTests
         var request = new Microsoft.AspNetCore.Http.DefaultHttpContext().Request;
         request.Headers.Host = host;
 
-        Assert.Equal(isAnswered, new BrowserGuard(isLocal, [], () => []).Refuse(request) is null);
+        Assert.Equal(isAnswered, new BrowserGuard(isLocal, [], () => []).Reject(request) is null);
     }
 }

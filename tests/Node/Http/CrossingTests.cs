@@ -267,7 +267,7 @@ public sealed class CrossingTests
         await us.SetAsync("a", "{}");
         await eu.SeesAsync("a", "{}");
         volume.Free = 1 << 29;
-        await UntilAsync(() => Task.FromResult(us.Space!.Room is { IsLow: true }));
+        await UntilAsync(() => Task.FromResult(us.Space!.Current is { IsLow: true }));
 
         Assert.Equal("disk-full", (await us.SendAsync("PUT", $"{Rows}/b", "{}")).Code);
         await us.SetAsync("a", null);

@@ -21,7 +21,7 @@ public sealed class DefinitionMemoryTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _node = await TestNode.LeaderAsync();
-        Definitions.Most = 256 << 10;
+        Definitions.MaxBytes = 256 << 10;
         Assert.Equal(201, (await DefineAsync("a", Long)).Status);
         Assert.Equal(201, (await DefineAsync("b", Long)).Status);
     }
@@ -44,7 +44,7 @@ public sealed class DefinitionMemoryTests : IAsyncLifetime
     [Fact]
     public async Task Tables_beyond_the_budget_stay_cached_and_may_shrink_or_go()
     {
-        Definitions.Most = 1;
+        Definitions.MaxBytes = 1;
 
         Assert.Equal(200, (await DefineAsync("a", Long)).Status);
         Assert.Equal(200, (await DefineAsync("b", Long - 1)).Status);
@@ -92,7 +92,7 @@ public sealed class DefinitionMemoryTests : IAsyncLifetime
         var column = definition.Columns[0] with { Default = null, Earlier = [.. "12"u8] };
         var other = definition with { Columns = [column] };
 
-        Assert.Equal((2, 2), (other.BytesOfDefaults, other.MostAdded));
+        Assert.Equal((2, 2), (other.BytesOfDefaults, other.MaxAddedBytes));
     }
 
     [Fact]
@@ -105,7 +105,7 @@ public sealed class DefinitionMemoryTests : IAsyncLifetime
         using var others = api.Budgets.Responses.Fill();
 
         var before = GC.GetAllocatedBytesForCurrentThread();
-        var shown = ReadTables.ShowAsync(call, listed);
+        var shown = ReadTables.WriteResponseAsync(call, listed);
         var allocated = GC.GetAllocatedBytesForCurrentThread() - before;
         await shown;
 

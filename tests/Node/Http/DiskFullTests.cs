@@ -65,7 +65,7 @@ public sealed class DiskFullTests
         var volume = new TestVolume(1 << 30, 1 << 30);
         await using var node = await StartAsync(volume, reserve: 1 << 29);
         var lease = (await node.SendAsync("POST", "/v1/leases", """{"ttl":"60s"}""")).Json.GetProperty("id").GetInt64();
-        await LowAsync(node, volume, node.Store.Unwritten + (17 << 20));
+        await LowAsync(node, volume, node.Store.UnflushedBytes + (17 << 20));
 
         var answer = await node.SendAsync(verb, target.Replace("LEASE", $"{lease}", StringComparison.Ordinal), body);
 
@@ -82,13 +82,13 @@ public sealed class DiskFullTests
         var volume = new TestVolume(1 << 30, 1 << 30);
         await using var node = await TestNode.LeaderAsync(options => options with { DiskReserve = 1 << 29 }, volume);
         await node.PutAsync("big", new string('x', 500_000));
-        await LowAsync(node, volume, node.Store.Unwritten + (64 << 20) + 999_000);
+        await LowAsync(node, volume, node.Store.UnflushedBytes + (64 << 20) + 999_000);
 
         var refused = await node.SendAsync(verb, target, body);
         Assert.Equal((507, "disk-full", "not-applied"), (refused.Status, refused.Code, refused.Outcome));
         Assert.Contains("raftctl compact", refused.Json.GetProperty("detail").GetString(), StringComparison.Ordinal);
 
-        await LowAsync(node, volume, node.Store.Unwritten + (64 << 20) + 1_100_000);
+        await LowAsync(node, volume, node.Store.UnflushedBytes + (64 << 20) + 1_100_000);
         Assert.Equal(200, (await node.SendAsync(verb, target, body)).Status);
     }
 
@@ -111,13 +111,13 @@ public sealed class DiskFullTests
         var body = $$"""{"then":[{{string.Join(',', operations)}}]}""";
 
         volume.Free = 30 << 20;
-        await UntilAsync(() => node.Space!.Room.Free == volume.Free);
+        await UntilAsync(() => node.Space!.Current.Free == volume.Free);
         var refused = await node.SendAsync("POST", "/v1/txn", body);
         Assert.Equal((507, "disk-full", "not-applied"), (refused.Status, refused.Code, refused.Outcome));
         Assert.Contains("change less at once", refused.Text, StringComparison.Ordinal);
 
         volume.Free = 1 << 30;
-        await UntilAsync(() => node.Space!.Room.Free == volume.Free);
+        await UntilAsync(() => node.Space!.Current.Free == volume.Free);
         Assert.Equal(200, (await node.SendAsync("POST", "/v1/txn", body)).Status);
     }
 
@@ -130,11 +130,11 @@ public sealed class DiskFullTests
         Assert.Equal(507, (await node.PutAsync("b", "v")).Status);
 
         volume.Free = 5_300;
-        await UntilAsync(() => node.Space!.Room.Free == 5_300);
+        await UntilAsync(() => node.Space!.Current.Free == 5_300);
         Assert.Equal(507, (await node.PutAsync("b", "v")).Status);
 
         volume.Free = 6_000;
-        await UntilAsync(() => !node.Space!.Room.IsLow);
+        await UntilAsync(() => !node.Space!.Current.IsLow);
         Assert.Equal(201, (await node.PutAsync("b", "v")).Status);
     }
 
@@ -159,9 +159,9 @@ public sealed class DiskFullTests
         var volume = new TestVolume(100_000, Enough);
         await using var node = await StartAsync(volume);
         var members = TestNode.Members(3);
-        node.Consensus.VotersWithoutRoom =
+        node.Consensus.VotersLowOnSpace =
         [
-            .. members.Skip(1).Select(member => new MemberStatus(new ConfiguredMember(member, MemberRole.Voter, Promotion.Auto), 1, TimeSpan.Zero) { Room = new PeerRoom(77, IsLow: true) }),
+            .. members.Skip(1).Select(member => new MemberStatus(new ConfiguredMember(member, MemberRole.Voter, Promotion.Auto), 1, TimeSpan.Zero) { DiskSpace = new PeerRoom(77, IsLow: true) }),
         ];
 
         var answer = await node.PutAsync("b", "v");
@@ -172,7 +172,7 @@ public sealed class DiskFullTests
             answer.Json.GetProperty("disks").EnumerateArray().Select(disk => $"{disk.GetProperty("node")} {disk.GetProperty("free")}"));
         Assert.Equal(200, (await node.SendAsync("DELETE", "/v1/kv/a")).Status);
 
-        node.Consensus.VotersWithoutRoom = [];
+        node.Consensus.VotersLowOnSpace = [];
         Assert.Equal(201, (await node.PutAsync("b", "v")).Status);
     }
 
@@ -208,7 +208,7 @@ public sealed class DiskFullTests
     private static Task LowAsync(TestNode node, TestVolume volume, long free)
     {
         volume.Free = free;
-        return UntilAsync(() => node.Space!.Room is { IsLow: true } room && room.Free == free);
+        return UntilAsync(() => node.Space!.Current is { IsLow: true } room && room.Free == free);
     }
 
     private static async Task<(int, string)> CodeAsync(Task<Answer> answering)

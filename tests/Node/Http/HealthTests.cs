@@ -47,7 +47,7 @@ public sealed class HealthTests
 
         await using var leader = await TestNode.StartAsync(members[0], members);
         await Eventually.HoldsAsync(
-            "it is ready", () => Array.TrueForAll(follower.Services.Health.Checks(), check => check.Wrong is null));
+            "it is ready", () => Array.TrueForAll(follower.Services.Health.Checks(), check => check.Error is null));
     }
 
     [Fact]
@@ -89,7 +89,7 @@ public sealed class HealthTests
         moves.Set();
         await Eventually.HoldsAsync("the disk answers", () => Store() is null);
 
-        string? Store() => Assert.Single(health.Checks(), check => check.Name == "store").Wrong;
+        string? Store() => Assert.Single(health.Checks(), check => check.Name == "store").Error;
     }
 
     [Fact]
@@ -131,12 +131,12 @@ public sealed class HealthTests
         var incomplete = 2;
         var health = new Health(
             node.Consensus, node.Store, () => null, TimeProvider.System)
-        { IncompleteCopies = () => incomplete };
-        Assert.Equal("copies", Assert.Single(health.Checks(), check => check.Wrong is not null).Name);
-        Assert.Equal("copies", Assert.Single(health.LeaderlessChecks(), check => check.Wrong is not null).Name);
+        { IncompleteReplicas = () => incomplete };
+        Assert.Equal("copies", Assert.Single(health.Checks(), check => check.Error is not null).Name);
+        Assert.Equal("copies", Assert.Single(health.LeaderlessChecks(), check => check.Error is not null).Name);
 
         incomplete = 0;
-        Assert.All(health.Checks(), check => Assert.Null(check.Wrong));
+        Assert.All(health.Checks(), check => Assert.Null(check.Error));
     }
 
     [Theory]
@@ -150,11 +150,11 @@ public sealed class HealthTests
         await using var node = await TestNode.LeaderAsync();
         var health = new Health(node.Consensus, node.Store, () => null, TimeProvider.System)
         {
-            IncompleteCopies = () => incomplete,
+            IncompleteReplicas = () => incomplete,
             IsDiskLow = () => isLow,
         };
 
-        Assert.Equal(said, Assert.Single(health.Checks(), check => check.Name == "copies").Wrong);
+        Assert.Equal(said, Assert.Single(health.Checks(), check => check.Name == "copies").Error);
     }
 
     [Theory]
@@ -163,7 +163,7 @@ public sealed class HealthTests
     public async Task A_node_that_needs_a_snapshot_is_not_ready_until_it_catches_up(bool lacksRoom, string why)
     {
         await using var node = await TestNode.LeaderAsync();
-        var snapshot = new SnapshotProgress(node.Store.Applied.Index + 1, 0, 1000) { LacksRoom = lacksRoom };
+        var snapshot = new SnapshotProgress(node.Store.Applied.Index + 1, 0, 1000) { LacksSpace = lacksRoom };
         node.Consensus.Shown = status => status with { Members = [status.Members[0] with { Snapshot = snapshot }] };
 
         Assert.Equal(

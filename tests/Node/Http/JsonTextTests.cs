@@ -8,7 +8,7 @@ public sealed class JsonTextTests
 {
     [Theory]
     [InlineData(9, null)]
-    [InlineData(8, FaultKind.TooLong)]
+    [InlineData(8, ValidationErrorKind.TooLong)]
     public void Values_names_and_brackets_have_a_limit(int most, object? kind) =>
         Assert.Equal(kind, StrictJson.Check("""{"a":[{},1,",,,,[["]}"""u8, most)?.Kind);
 

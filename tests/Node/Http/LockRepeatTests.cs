@@ -109,7 +109,7 @@ public sealed class LockRepeatTests
     }
 
     private static async Task<TimeSpan> RemainingAsync(TestNode node, long lease) =>
-        Assert.IsType<LeaseAnswer.Alive>(await node.Leases.LookAsync(lease, Cancellation)).Remaining;
+        Assert.IsType<LeaseAnswer.Alive>(await node.Leases.GetAsync(lease, Cancellation)).Remaining;
 
     private static (int, string, string, bool) Told(Answer answer) =>
         (answer.Status, answer.Code, answer.Outcome, answer.Json.GetProperty("retryable").ValueKind == JsonValueKind.True);

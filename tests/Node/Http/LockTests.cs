@@ -58,7 +58,7 @@ public sealed class LockTests
     public async Task New_guards_are_refused_while_the_others_fill_their_memory()
     {
         await using var node = await TestNode.LeaderAsync();
-        node.Services.MemoryForWrites.MostForGuards = 1;
+        node.Services.WriteMemoryLimits.MaxGuardBytes = 1;
         async Task<int> AcquireWithAsync(string name, string guard) =>
             (await node.SendAsync("PUT", $"/v1/locks/{name}?owner=x&ttl=1h{guard}")).Status;
 

@@ -88,20 +88,20 @@ public sealed class MembersTests
             [new MemberChange.Alter("n2") { Role = MemberRole.Learner, Promotion = Promotion.Manual }, new MemberChange.Remove("n2")], asked);
     }
 
-    public static TheoryData<MembershipRefusal, int, string, bool> Refusals => new()
+    public static TheoryData<MembershipRejection, int, string, bool> Refusals => new()
     {
-        { MembershipRefusal.ChangeInProgress, 409, "change-in-progress", true },
-        { MembershipRefusal.NoSuchMember, 404, "no-such-member", false },
-        { MembershipRefusal.MemberExists, 409, "member-exists", false },
-        { MembershipRefusal.AddressTaken, 409, "address-taken", false },
-        { MembershipRefusal.WouldLoseQuorum, 409, "would-lose-quorum", false },
-        { MembershipRefusal.LearnerBehind, 409, "learner-behind", true },
-        { MembershipRefusal.TooManyMembers, 409, "too-many-members", false },
+        { MembershipRejection.ChangeInProgress, 409, "change-in-progress", true },
+        { MembershipRejection.NoSuchMember, 404, "no-such-member", false },
+        { MembershipRejection.MemberExists, 409, "member-exists", false },
+        { MembershipRejection.AddressTaken, 409, "address-taken", false },
+        { MembershipRejection.WouldLoseQuorum, 409, "would-lose-quorum", false },
+        { MembershipRejection.LearnerBehind, 409, "learner-behind", true },
+        { MembershipRejection.TooManyMembers, 409, "too-many-members", false },
     };
 
     [Theory]
     [MemberData(nameof(Refusals))]
-    public async Task A_refusal_says_why_and_that_nothing_was_done(MembershipRefusal reason, int status, string code, bool retryable)
+    public async Task A_refusal_says_why_and_that_nothing_was_done(MembershipRejection reason, int status, string code, bool retryable)
     {
         await using var node = await TestNode.LeaderAsync();
         node.Consensus.AnswerToChange = _ => new MembershipAnswer.Refused(reason, "because");

@@ -15,7 +15,7 @@ public sealed class NodeViewTests
         {
             ElectionTimeout = TimeSpan.FromMilliseconds(700),
             KeepRevisions = 5,
-            StatedValues = [("election-timeout", "700ms"), ("auth-token", "hunter2"), ("tls-key", "/etc/hunter2"), ("idempotency-keys", "9")],
+            SpecifiedValues = [("election-timeout", "700ms"), ("auth-token", "hunter2"), ("tls-key", "/etc/hunter2"), ("idempotency-keys", "9")],
         });
         await node.PutAsync("a", "1");
 
@@ -58,14 +58,14 @@ public sealed class NodeViewTests
     [InlineData("tls-key-password", true)]
     [InlineData("client-secret", true)]
     public void An_option_whose_name_speaks_of_a_secret_is_hidden(string name, bool hidden) =>
-        Assert.Equal(hidden ? ShownOptions.Hidden : "x", ShownOptions.Show(name, "x"));
+        Assert.Equal(hidden ? OptionRedaction.Hidden : "x", OptionRedaction.Redact(name, "x"));
 
     [Fact]
     public void The_newest_lines_are_kept_and_no_more()
     {
         using var ring = new LogRing(TimeProvider.System);
         var logger = ring.CreateLogger("RaftCluster.Node.Test");
-        for (var line = 0; line < LogRing.Kept + 10; line++)
+        for (var line = 0; line < LogRing.Capacity + 10; line++)
         {
             logger.Log(LogLevel.Warning, default, line, null, (state, _) => $"line {state}\nof two");
         }
@@ -73,7 +73,7 @@ public sealed class NodeViewTests
         logger.Log(LogLevel.Error, default, new string('x', 10_000), null, (state, _) => state);
 
         var lines = ring.Read(int.MaxValue);
-        Assert.Equal(LogRing.Kept, lines.Count);
+        Assert.Equal(LogRing.Capacity, lines.Count);
         Assert.Contains("warn  Test: line 11", lines[0], StringComparison.Ordinal);
         Assert.True(lines[^1].Length < 3000);
         Assert.Equal(lines.TakeLast(2), ring.Read(2));
@@ -93,6 +93,6 @@ public sealed class NodeViewTests
         Assert.Equal(3000, latency.Count);
         Assert.InRange(latency.Median.TotalMilliseconds, 2480, 2500);
         Assert.InRange(latency.High.TotalMilliseconds, 2980, 2995);
-        Assert.Equal(3000, latency.Longest.TotalMilliseconds);
+        Assert.Equal(3000, latency.MaxDuration.TotalMilliseconds);
     }
 }

@@ -3,18 +3,18 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Tests.Node.Http;
 
 /// <summary>A cluster of one node, which holds the only copy of tables without a leader.</summary>
-internal sealed class OnlyHolder(string node) : ICopyHolders
+internal sealed class OnlyHolder(string node) : IReplicaNodes
 {
-    public CopyHolders Holders { get; } = new(0, [node], 0);
+    public CopyHolders Current { get; } = new(0, [node], 0);
 
     public ulong HistoryId { get; set; }
 
     public long LostUpTo => 0;
 
-    public ICopyDuties? CopyDuties
+    public IReplicaHandler? ReplicaHandler
     {
         set => _ = value;
     }
 
-    public ICopyLink? LinkTo(string id) => null;
+    public IReplicaLink? LinkTo(string id) => null;
 }

@@ -183,7 +183,7 @@ public sealed class OpenApiTests
         static string Refusal(string path, EndpointSpec spec)
         {
             // Routes are numbered as they are made, and the real ones must come first.
-            var handler = Routes.Changes.Verbs[0].Answer;
+            var handler = Routes.Changes.Verbs[0].Handler;
             return Assert.Throws<InvalidOperationException>(() => OpenApiDocument.Generate([new(path, RouteVerb.Get(handler, () => spec))])).Message;
         }
     }

@@ -30,7 +30,7 @@ public sealed class OpeningTests
         foreach (var step in new[] { 1, 5, 100 })
         {
             var pipe = new Pipe();
-            var told = Opening.ReadAsync(pipe.Reader, TestContext.Current.CancellationToken).AsTask();
+            var told = ProtocolDetector.ReadAsync(pipe.Reader, TestContext.Current.CancellationToken).AsTask();
             for (var at = 0; at < begin.Length; at += step)
             {
                 var bytes = System.Text.Encoding.ASCII.GetBytes(begin[at..Math.Min(begin.Length, at + step)]);

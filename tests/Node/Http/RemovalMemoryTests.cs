@@ -14,7 +14,7 @@ public sealed class RemovalMemoryTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _node = await TestNode.LeaderAsync();
-        _node.Services.MemoryForWrites.Most = Rows * RemovalMemory.OfLeasedRow(3);
+        _node.Services.WriteMemoryLimits.MaxKeyBytes = Rows * RemovalMemory.OfLeasedRow(3);
         await _node.SendAsync("PUT", "/v1/tables/t", "{}");
         _lease = (await _node.SendAsync("POST", "/v1/leases", """{"ttl":"1h"}""")).Json.GetProperty("id").ToString();
         for (var row = 0; row < Rows; row++)
@@ -48,7 +48,7 @@ public sealed class RemovalMemoryTests : IAsyncLifetime
     public async Task Long_keys_are_refused_while_the_files_keys_fill_their_budget()
     {
         var key = new string('k', 4000);
-        _node.Services.MemoryForWrites.LongKeys.Most = key.Length;
+        _node.Services.WriteMemoryLimits.LongKeys.MaxBytes = key.Length;
         Assert.Equal(201, (await _node.SendAsync("PUT", $"/v1/kv/{key}1", "v")).Status);
         _node.Store.Flush();
 
@@ -96,7 +96,7 @@ public sealed class RemovalMemoryTests : IAsyncLifetime
     [Fact]
     public async Task Lease_that_concurrent_puts_have_overfilled_ends_in_one_revision()
     {
-        _node.Services.MemoryForWrites.Most -= RemovalMemory.OfLeasedRow(3);
+        _node.Services.WriteMemoryLimits.MaxKeyBytes -= RemovalMemory.OfLeasedRow(3);
         var before = _node.Store.Applied.Revision;
 
         var answer = await _node.SendAsync("DELETE", $"/v1/leases/{_lease}");
@@ -109,7 +109,7 @@ public sealed class RemovalMemoryTests : IAsyncLifetime
     [InlineData("POST", "/v3/lease/revoke", """{"ID":LEASE}""")]
     public async Task Lease_beyond_the_budget_is_revoked_in_steps(string verb, string target, string? body)
     {
-        _node.Services.MemoryForWrites.Most = Rows / 4 * RemovalMemory.OfLeasedRow(3);
+        _node.Services.WriteMemoryLimits.MaxKeyBytes = Rows / 4 * RemovalMemory.OfLeasedRow(3);
         var before = _node.Store.Applied.Revision;
 
         var answer = await _node.SendAsync(
@@ -125,7 +125,7 @@ public sealed class RemovalMemoryTests : IAsyncLifetime
     [Fact]
     public async Task Revoke_with_a_stale_fence_takes_no_step()
     {
-        _node.Services.MemoryForWrites.Most = Rows / 4 * RemovalMemory.OfLeasedRow(3);
+        _node.Services.WriteMemoryLimits.MaxKeyBytes = Rows / 4 * RemovalMemory.OfLeasedRow(3);
         var before = _node.Store.Applied.Revision;
 
         var answer = await _node.SendAsync("DELETE", $"/v1/leases/{_lease}", null, "Raft-Fence: jobs;1");
@@ -144,7 +144,7 @@ public sealed class RemovalMemoryTests : IAsyncLifetime
         Assert.False(IsLarge(new Operation.DeleteRange("t", "b"u8.ToArray(), "c"u8.ToArray())));
 
         bool IsLarge(Operation operation) =>
-            _node.Services.MemoryForWrites.IsLarge(
+            _node.Services.WriteMemoryLimits.IsLarge(
                 _node.Store, EntryCodec.EncodeTransaction(Transaction.Of(operation)));
     }
 

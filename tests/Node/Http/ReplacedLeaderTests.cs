@@ -53,12 +53,12 @@ public sealed class ReplacedLeaderTests
         var first = replacement.WhenReplaced(members[0]);
 
         known = null;
-        replacement.Look();
+        replacement.Refresh();
         Assert.Equal(first, replacement.WhenReplaced(members[0]));
         Assert.False(first.IsCancellationRequested);
 
         known = members[1];
-        replacement.Look();
+        replacement.Refresh();
         var ended = new TaskCompletionSource();
         await using var registration = first.Register(ended.SetResult);
         await ended.Task.WaitAsync(Cancellation);

@@ -87,8 +87,8 @@ public sealed class SnapshotTests
         await using var node = await TestNode.LeaderAsync();
         var gate = new TaskCompletionSource();
         node.Copies.Gate = gate.Task;
-        var first = Enumerable.Range(0, BackupSource.AtATime).Select(_ => BackupAsync(node, "/v1/snapshot", http2: false)).ToList();
-        while (node.Copies.InUse < BackupSource.AtATime)
+        var first = Enumerable.Range(0, BackupSource.MaxConcurrent).Select(_ => BackupAsync(node, "/v1/snapshot", http2: false)).ToList();
+        while (node.Copies.InUse < BackupSource.MaxConcurrent)
         {
             await Task.Yield();
         }

@@ -46,15 +46,15 @@ internal sealed partial class TestConsensus(Member self, ImmutableArray<Member> 
     public List<Member> Joined { get; } = [];
 
     /// <summary>The voters whose disks are low, too many of them.</summary>
-    public IReadOnlyList<MemberStatus> VotersWithoutRoom { get; set; } = [];
+    public IReadOnlyList<MemberStatus> VotersLowOnSpace { get; set; } = [];
 
     /// <summary>Judges each proposal as an entry of its own; null when the disk is not watched.</summary>
-    public EntryRoom? Room { get; set; }
+    public DiskAdmission? Room { get; set; }
 
     /// <summary>Stands in for the room on the disks.</summary>
     public long? MaxCost { get; set; }
 
-    public long MostCost => MaxCost ?? Room?.Most ?? long.MaxValue;
+    public long CostLimit => MaxCost ?? Room?.MaxCost ?? long.MaxValue;
 
     public TimeProvider Clock { get; set; } = TimeProvider.System;
 
@@ -123,14 +123,14 @@ internal sealed partial class TestConsensus(Member self, ImmutableArray<Member> 
     }
 
     /// <summary>What is held is done at once: nothing here shares an entry.</summary>
-    public void ProposeHeld()
+    public void ProposeDeferred()
     {
     }
 
     public async ValueTask<Proposal> ProposeAsync(
-        ReadOnlyMemory<byte> transaction, Durability durability, CancellationToken cancellation, bool held = false)
+        ReadOnlyMemory<byte> transaction, Durability durability, CancellationToken cancellation, bool deferred = false)
     {
-        if (!held)
+        if (!deferred)
         {
             await Task.Yield();
         }
@@ -154,7 +154,7 @@ internal sealed partial class TestConsensus(Member self, ImmutableArray<Member> 
         lock (_applying)
         {
             var pending = new PendingProposal(transaction, durability) { WorstCost = EntryCost.Unbounded };
-            if (Room?.Judge([pending], isApplied: true) > 0 && pending.Refusal is { } refusal)
+            if (Room?.Admit([pending], isApplied: true) > 0 && pending.Rejection is { } refusal)
             {
                 return refusal;
             }

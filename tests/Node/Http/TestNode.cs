@@ -35,14 +35,14 @@ internal sealed class TestNode : IAsyncDisposable
     private readonly ApiServer _server;
 
     private TestNode(
-        TemporaryFolder folder, RowStore store, TestConsensus consensus, LeaseKeeper leases, ApiServer server, Member self) =>
+        TemporaryFolder folder, RowStore store, TestConsensus consensus, LeaseService leases, ApiServer server, Member self) =>
         (_folder, Store, Consensus, Leases, _server, Self) = (folder, store, consensus, leases, server, self);
 
     public RowStore Store { get; }
 
     public TestConsensus Consensus { get; }
 
-    public LeaseKeeper Leases { get; }
+    public LeaseService Leases { get; }
 
     /// <summary>The room on its disk; null when nobody watches it.</summary>
     public NodeSpace? Space { get; private init; }
@@ -134,7 +134,7 @@ internal sealed class TestNode : IAsyncDisposable
         }
 
         TestNode? node = null;
-        var leases = new LeaseKeeper(consensus, store, TimeProvider.System);
+        var leases = new LeaseService(consensus, store, TimeProvider.System);
         store.LeaseListener = leases;
         leases.Start();
         var copies = new TestCopies(store, folder.Path);
@@ -142,12 +142,12 @@ internal sealed class TestNode : IAsyncDisposable
         var space = volume is null
             ? null
             : new NodeSpace(self.Id, folder.Path, () => "rows", options.DiskReserve, volume, new QuickTime(), NullLogger.Instance);
-        consensus.Room = space is null ? null : new EntryRoom(self.Id, store, _ => space.Room, static () => null);
+        consensus.Room = space is null ? null : new DiskAdmission(self.Id, store, _ => space.Current, static () => null);
         var diagnosis = new NodeDiagnosis(TimeProvider.System);
         var leaderless = new LeaderlessNode(
             LeaderlessOptions.Of(options, folder.Path, space) with { Log = new PlacementLog(consensus) },
             new OnlyHolder(self.Id), store, TimeProvider.System, NullLogger.Instance);
-        backups.GatherCopies = leaderless.GatherAsync;
+        backups.GatherCopies = leaderless.StartBackupAsync;
         var logged = new Platform.Security.LogLines();
         var server = await NodeHost.StartApiAsync(
             options, history ?? History, consensus, store, leases, backups, () => node?.NotWritable, logged.Factory,
@@ -236,7 +236,7 @@ internal sealed class TestNode : IAsyncDisposable
     /// <summary>The parts that requests use, for a test that asks without HTTP.</summary>
     public NodeServices Services => _server.Node;
 
-    public SubscriptionKeeper Subscriptions => Services.Get<SubscriptionKeeper>();
+    public SubscriptionManager Subscriptions => Services.Get<SubscriptionManager>();
 
     public Rooms Rooms => Services.Get<Rooms>();
 

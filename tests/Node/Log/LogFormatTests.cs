@@ -35,7 +35,7 @@ public sealed class LogFormatTests
         {
             log.Append(1, LogEntryKind.Empty, default);
             Assert.True(await log.SyncAsync(1));
-            await log.BeginAnewAsync(258, 3);
+            await log.ResetAsync(258, 3);
             log.Append(4, LogEntryKind.Command, "after"u8.ToArray());
             Assert.True(await log.SyncAsync(259));
         }

@@ -199,7 +199,7 @@ public sealed class LogToolTests : IDisposable
         var kept = await File.ReadAllBytesAsync(first, TestContext.Current.CancellationToken);
         await using (var log = SegmentedLog.Open(LogFolderPath, _options, (_, message) => Assert.Fail(message)))
         {
-            await log.BeginAnewAsync(40, 2);
+            await log.ResetAsync(40, 2);
         }
 
         // As after a crash between the new beginning and the removal of what was before it; and damaged at that.
@@ -249,7 +249,7 @@ public sealed class LogToolTests : IDisposable
         static LogFinding At(long offset, long index, long term, long previous) =>
             new LogFinding.Written("a.log", offset, new LogEntry(index, term, LogEntryKind.Empty, default), previous, 0);
 
-        var steps = new LogWalk().Follow(
+        var steps = new LogChecker().Check(
         [
             new LogFinding.SegmentBegins("a.log", 1, 0, 0, false), At(1, 1, 1, 0), At(2, 3, 1, 1), At(3, 4, 2, 3), At(4, 5, 2, 2),
             new LogFinding.SegmentBegins("b.log", 2, 4, 2, false),
@@ -266,7 +266,7 @@ public sealed class LogToolTests : IDisposable
     {
         var options = ((OptionsRead.Sound)OptionReader.Read(["--node", "n1", "--data", Data], new Dictionary<string, string>())).Options;
         Assert.Null(DataFolder.Open(Data, out var held));
-        Assert.Null(held!.Claim(NodeIdentity.Of(options), options.Stated));
+        Assert.Null(held!.Claim(NodeIdentity.Of(options), options.Specified));
         using (held)
         {
             await WriteAsync();

@@ -33,7 +33,7 @@ public sealed class VoteStoreTests : IDisposable
 
         using var again = Open();
         Assert.Equal((7, "n2"), (again.Term, Encoding.UTF8.GetString(again.VotedFor.Span)));
-        Assert.False(again.WasMended);
+        Assert.False(again.WasRepaired);
     }
 
     [Fact]
@@ -49,7 +49,7 @@ public sealed class VoteStoreTests : IDisposable
 
     [Theory]
     [InlineData(0)]
-    [InlineData(VoteFile.CopyDistance)]
+    [InlineData(VoteFile.ReplicaDistance)]
     public void A_damaged_copy_is_mended_from_the_other(int copy)
     {
         using (var store = Open())
@@ -61,11 +61,11 @@ public sealed class VoteStoreTests : IDisposable
         using (var store = Open())
         {
             Assert.Equal((7, "n2"), (store.Term, Encoding.UTF8.GetString(store.VotedFor.Span)));
-            Assert.True(store.WasMended);
+            Assert.True(store.WasRepaired);
         }
 
         using var again = Open();
-        Assert.False(again.WasMended);
+        Assert.False(again.WasRepaired);
     }
 
     [Fact]
@@ -73,7 +73,7 @@ public sealed class VoteStoreTests : IDisposable
     {
         Open().Dispose();
         Flip(30);
-        Flip(VoteFile.CopyDistance + 30);
+        Flip(VoteFile.ReplicaDistance + 30);
 
         Assert.Throws<LogFailedException>(Open);
 

@@ -59,7 +59,7 @@ internal sealed class ModelConsensus(SiteNode node, ProcessTime time, World worl
     }
 
     public async ValueTask<Proposal> ProposeAsync(
-        ReadOnlyMemory<byte> transaction, Durability durability, CancellationToken cancellation, bool held = false)
+        ReadOnlyMemory<byte> transaction, Durability durability, CancellationToken cancellation, bool deferred = false)
     {
         if (LedTerm == 0 || cancellation.IsCancellationRequested)
         {
@@ -77,7 +77,7 @@ internal sealed class ModelConsensus(SiteNode node, ProcessTime time, World worl
         return response.Task.IsCompleted ? await response.Task : new Proposal.Unknown("the time is over");
     }
 
-    public void ProposeHeld()
+    public void ProposeDeferred()
     {
     }
 

@@ -56,7 +56,7 @@ internal sealed class SiteProcess : ILoggerFactory, ILogger
             SiteBacklog = _sites.Backlog,
             Network = new HttpLink(_sites, _node, Time),
         };
-        var leases = new LeaseKeeper(Consensus, store, Time);
+        var leases = new LeaseService(Consensus, store, Time);
         store.LeaseListener = leases;
         leases.Start();
         var copies = new TestCopies(store, _node.Data);

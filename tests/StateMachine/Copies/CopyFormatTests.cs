@@ -19,15 +19,15 @@ public sealed class CopyFormatTests
     {
         var value = new RowVersion(Stamp.At(1_700_000_000_123_456, 7), false, new CopyValue(1_700_000_000_000_000, 3, 1_800_000, "{\"a\":1}"u8.ToArray()).Encode());
         var gone = new RowVersion(Stamp.At(1_700_000_000_123_457, 8), true, default);
-        Golden.Matches("copy-1-one", CopyRecord.Encode(value));
-        Golden.Matches("copy-1-deleted", CopyRecord.Encode(gone));
-        Golden.Matches("copy-1-several", CopyRecord.Encode(RowVersions.Of(Seen.Of([(7, 5), (9, 1)]), [value, gone])));
+        Golden.Matches("copy-1-one", ReplicaRecord.Encode(value));
+        Golden.Matches("copy-1-deleted", ReplicaRecord.Encode(gone));
+        Golden.Matches("copy-1-several", ReplicaRecord.Encode(RowVersions.Of(VersionVector.Of([(7, 5), (9, 1)]), [value, gone])));
 
-        var entry = new CopyEntry();
-        entry.Add(CopyChange.Put, CopyKey.Of(812, "42"u8), CopyRecord.Encode(gone));
-        entry.Add(CopyChange.Remove, CopyKey.Of(812, "43"u8));
-        entry.Add(CopyChange.DropTable, CopyKey.Of(811, []));
-        entry.Add(CopyChange.Note, "origin"u8, BitConverter.GetBytes(7UL));
+        var entry = new ReplicaEntry();
+        entry.Add(ReplicaChange.Put, StorageKeys.Of(812, "42"u8), ReplicaRecord.Encode(gone));
+        entry.Add(ReplicaChange.Remove, StorageKeys.Of(812, "43"u8));
+        entry.Add(ReplicaChange.DropTable, StorageKeys.Of(811, []));
+        entry.Add(ReplicaChange.Note, "origin"u8, BitConverter.GetBytes(7UL));
         Golden.Matches("copy-1-entry", entry.End());
     }
 
@@ -35,13 +35,13 @@ public sealed class CopyFormatTests
     public void Branches_and_moved_expiries_keep_their_bytes()
     {
         var forms = new Dictionary<string, ColumnForm> { ["n"] = new(ColumnRule.Sum), ["s"] = new(ColumnRule.Set) };
-        var head = new CopyValue(1, 1, 1000, default) { Moved = 9 }.Encode();
+        var head = new CopyValue(1, 1, 1000, default) { ExpiryChangedAt = 9 }.Encode();
         var both = Write(7, """{"n":5,"s":["a"]}""").Merge(Write(8, """{"n":1,"s":[2]}"""));
-        var record = CopyRecord.Encode(RowVersions.Of(both));
+        var record = ReplicaRecord.Encode(RowVersions.Of(both));
         Golden.Matches("copy-1-branches", record);
 
-        var read = CopyValue.Read(CopyRecord.TryRead(record)!.Newest!.Content);
-        Assert.Equal((9L, 1000L), (read.Moved, read.TtlMs));
+        var read = CopyValue.Read(ReplicaRecord.TryRead(record)!.Newest!.Content);
+        Assert.Equal((9L, 1000L), (read.ExpiryChangedAt, read.TtlMs));
         Assert.Equal("""{"n":6,"s":["a",2]}"""u8.ToArray(), read.Value.ToArray());
 
         MergedRow Write(ulong origin, string json)
@@ -55,35 +55,35 @@ public sealed class CopyFormatTests
     [Fact]
     public void Format_1_is_read_as_it_was_written()
     {
-        var one = CopyRecord.Read(Golden.Read("copy-1-one"));
+        var one = ReplicaRecord.Read(Golden.Read("copy-1-one"));
         var value = CopyValue.Read(one.Newest!.Content);
         Assert.Equal(Stamp.At(1_700_000_000_123_456, 7), one.Newest.Stamp);
         Assert.Equal(
             (1_700_000_000_000_000, 3u, 1_800_000, "{\"a\":1}"), (value.Created, value.Writes, value.TtlMs, Encoding.UTF8.GetString(value.Value.Span)));
-        Assert.True(CopyRecord.Read(Golden.Read("copy-1-deleted")).Newest!.IsDelete);
-        var several = CopyRecord.Read(Golden.Read("copy-1-several"));
+        Assert.True(ReplicaRecord.Read(Golden.Read("copy-1-deleted")).Newest!.IsDelete);
+        var several = ReplicaRecord.Read(Golden.Read("copy-1-several"));
         Assert.Equal([true, false], several.Versions.Select(version => version.IsDelete));
         Assert.Equal([7UL, 8UL, 9UL], several.Seen.Origins.Select(origin => origin.Origin));
 
         var changes = new List<string>();
-        CopyEntry.Read(Golden.Read("copy-1-entry"), (kind, key, bytes) => changes.Add($"{kind} {key.Length} {bytes.Length}"));
+        ReplicaEntry.Read(Golden.Read("copy-1-entry"), (kind, key, bytes) => changes.Add($"{kind} {key.Length} {bytes.Length}"));
         Assert.Equal(["Put 10 19", "Remove 10 0", "DropTable 8 0", "Note 6 8"], changes);
     }
 
     [Fact]
     public void Merging_records_is_the_same_in_any_order_and_grouping() => AnyVersion.Array[3].Seeded().Sample(static versions =>
     {
-        var (a, b, c) = (CopyRecord.Encode(versions[0]), CopyRecord.Encode(versions[1]), CopyRecord.Encode(versions[2]));
-        Assert.Equal(CopyRecord.Merge(a, b).ToArray(), CopyRecord.Merge(b, a).ToArray());
-        Assert.Equal(CopyRecord.Merge(CopyRecord.Merge(a, b), c).ToArray(), CopyRecord.Merge(a, CopyRecord.Merge(b, c)).ToArray());
+        var (a, b, c) = (ReplicaRecord.Encode(versions[0]), ReplicaRecord.Encode(versions[1]), ReplicaRecord.Encode(versions[2]));
+        Assert.Equal(ReplicaRecord.Merge(a, b).ToArray(), ReplicaRecord.Merge(b, a).ToArray());
+        Assert.Equal(ReplicaRecord.Merge(ReplicaRecord.Merge(a, b), c).ToArray(), ReplicaRecord.Merge(a, ReplicaRecord.Merge(b, c)).ToArray());
     });
 
     [Fact]
     public void Merge_that_adds_nothing_returns_the_same_record() => AnyVersion.Array[1, 3].Seeded().Sample(static versions =>
     {
-        ReadOnlyMemory<byte> record = CopyRecord.Encode(RowVersions.Of(Seen.Nothing, versions.DistinctBy(version => version.Stamp)));
-        Assert.True(CopyRecord.Merge(record, record.ToArray()).Equals(record));
-        Assert.True(CopyRecord.Merge(record, default).Equals(record));
+        ReadOnlyMemory<byte> record = ReplicaRecord.Encode(RowVersions.Of(VersionVector.Empty, versions.DistinctBy(version => version.Stamp)));
+        Assert.True(ReplicaRecord.Merge(record, record.ToArray()).Equals(record));
+        Assert.True(ReplicaRecord.Merge(record, default).Equals(record));
     });
 
     [Fact, Long]
@@ -97,8 +97,8 @@ public sealed class CopyFormatTests
 
             try
             {
-                _ = CopyRecord.Read(bytes);
-                CopyEntry.Read(bytes, static (_, _, _) => { });
+                _ = ReplicaRecord.Read(bytes);
+                ReplicaEntry.Read(bytes, static (_, _, _) => { });
                 return true;
             }
             catch (InvariantException)

@@ -36,7 +36,7 @@ public sealed class MergedRowTests
     [Fact]
     public void Written_merged_row_is_read_back() => _steps.Seeded().Sample(static steps => Assert.All(
         Run(steps).Where(row => row.Seen.Origins.Length > 0),
-        row => Same(row, CopyRecord.Read(CopyRecord.Encode(RowVersions.Of(row))).Merged!)));
+        row => Same(row, ReplicaRecord.Read(ReplicaRecord.Encode(RowVersions.Of(row))).Merged!)));
 
     [Fact]
     public void Each_column_comes_together_by_its_rule()
@@ -53,7 +53,7 @@ public sealed class MergedRowTests
     {
         var first = MergedRow.None.Write(Stamp.At(1, 1), Row("""{"note":"x","other":1}"""));
         var removed = first.Write(Stamp.At(5, 1), null);
-        Assert.False(first.Merge(removed).IsThere);
+        Assert.False(first.Merge(removed).Exists);
         Assert.Equal("""{"note":"y","other":1}""", Show(removed.Merge(first.Write(Stamp.At(2, 2), Row("""{"note":"y","other":1}""")))));
         Assert.Equal("""{"new":1}""", Show(removed.Write(Stamp.At(6, 1), Row("""{"new":1}""")).Merge(first)));
     }
@@ -79,7 +79,7 @@ public sealed class MergedRowTests
     private static void Same(MergedRow one, MergedRow other)
     {
         Assert.Equal(one.Seen, other.Seen);
-        Assert.Equal(CopyRecord.Encode(RowVersions.Of(one)), CopyRecord.Encode(RowVersions.Of(other)));
+        Assert.Equal(ReplicaRecord.Encode(RowVersions.Of(one)), ReplicaRecord.Encode(RowVersions.Of(other)));
         Assert.Equal(Show(one), Show(other));
     }
 
@@ -87,8 +87,8 @@ public sealed class MergedRowTests
 
     private static string Show(MergedRow row)
     {
-        var text = row.IsThere ? Encoding.UTF8.GetString(RowVersions.Of(row).Newest!.Content.Span) : "-";
-        using var json = row.IsThere ? JsonDocument.Parse(text) : null;
+        var text = row.Exists ? Encoding.UTF8.GetString(RowVersions.Of(row).Newest!.Content.Span) : "-";
+        using var json = row.Exists ? JsonDocument.Parse(text) : null;
         return text;
     }
 }

@@ -61,9 +61,9 @@ public sealed class RowVersionsTests
     {
         var (one, other) = (new RowVersion(Stamp.At(5, 1), false, new byte[] { 1 }), new RowVersion(Stamp.At(5, 1), false, new byte[] { 2 }));
         var late = new RowVersion(Stamp.At(6, 1), false, default);
-        Assert.Equal(late, RowVersions.Of(Seen.Nothing, [one, late]).Newest);
-        Assert.Equal(other, RowVersions.Of(Seen.Nothing, [one]).Merge(RowVersions.Of(Seen.Nothing, [other])).Newest);
-        Assert.Equal(other, RowVersions.Of(Seen.Nothing, [other]).Merge(RowVersions.Of(Seen.Nothing, [one])).Newest);
+        Assert.Equal(late, RowVersions.Of(VersionVector.Empty, [one, late]).Newest);
+        Assert.Equal(other, RowVersions.Of(VersionVector.Empty, [one]).Merge(RowVersions.Of(VersionVector.Empty, [other])).Newest);
+        Assert.Equal(other, RowVersions.Of(VersionVector.Empty, [other]).Merge(RowVersions.Of(VersionVector.Empty, [one])).Newest);
         Assert.True(new RowVersion(Stamp.At(5, 1), true, default) > other);
     }
 
@@ -81,7 +81,7 @@ public sealed class RowVersionsTests
             var row = rows[who];
             var last = row.Seen.Origins.Select(origin => origin.Number).DefaultIfEmpty().Max();
             var stamp = Stamp.At(Math.Max(clock, last + 1), (ulong)who + 1);
-            var seen = act == Act.Add ? Seen.Nothing : row.Seen;
+            var seen = act == Act.Add ? VersionVector.Empty : row.Seen;
             replaced?.UnionWith(row.Versions.Where(version => seen.Has(version.Stamp)).Select(version => version.Stamp));
             rows[who] = row.Write(seen, act == Act.Remove ? null : new RowVersion(stamp, IsDelete: false, new[] { (byte)clock }));
             if (act != Act.Remove)

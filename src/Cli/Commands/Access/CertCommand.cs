@@ -6,7 +6,7 @@ namespace RaftCluster.Cli;
 /// <summary><c>raftctl cert</c>: a CA of the cluster's own, and the certificates of its nodes.</summary>
 internal static class CertCommand
 {
-    private const int MostDays = 3650;
+    private const int MaxDays = 3650;
 
     internal static Command Create(Terminal terminal, GlobalOptions globals) => new(
         "cert",
@@ -21,7 +21,7 @@ internal static class CertCommand
     private static Command Authority(Terminal terminal, GlobalOptions globals)
     {
         var folder = Folder();
-        var days = Days(MostDays);
+        var days = Days(MaxDays);
         var command = new Command("ca", "Makes a CA: ca.crt, which nodes and clients get, and ca.key, which stays with you.") { folder, days };
         command.SetAction(CommandContext.Action(terminal, globals, async context =>
         {
@@ -91,15 +91,15 @@ internal static class CertCommand
     {
         var days = new Option<int>("--days")
         {
-            Description = string.Create(CultureInfo.InvariantCulture, $"The time until it expires: 1 to {MostDays} days."),
+            Description = string.Create(CultureInfo.InvariantCulture, $"The time until it expires: 1 to {MaxDays} days."),
             HelpName = "count",
             DefaultValueFactory = _ => usual,
         };
         days.Validators.Add(result =>
         {
-            if (result.Tokens is [{ Value: var text }] && (!int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count) || count is 0 or > MostDays))
+            if (result.Tokens is [{ Value: var text }] && (!int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count) || count is 0 or > MaxDays))
             {
-                result.AddError($"--days is 1 to {MostDays}.");
+                result.AddError($"--days is 1 to {MaxDays}.");
             }
         });
         return days;

@@ -12,26 +12,26 @@ internal static class CertificateFiles
 {
     private const string Authority = "ca";
 
-    private static readonly Oid _ofServers = new("1.3.6.1.5.5.7.3.1");
-    private static readonly Oid _ofClients = new("1.3.6.1.5.5.7.3.2");
+    private static readonly Oid _serverAuthentication = new("1.3.6.1.5.5.7.3.1");
+    private static readonly Oid _clientAuthentication = new("1.3.6.1.5.5.7.3.2");
 
     /// <summary>How far certificates are backdated, so that a machine with a slow clock accepts them.</summary>
-    private static readonly TimeSpan _behind = TimeSpan.FromHours(1);
+    private static readonly TimeSpan _backdating = TimeSpan.FromHours(1);
 
     /// <summary>Makes a CA.</summary>
     /// <param name="folder">Where its files go.</param>
-    /// <param name="holds">The validity period.</param>
+    /// <param name="validity">The validity period.</param>
     /// <param name="now">The current time.</param>
     /// <returns>The files that were made.</returns>
     /// <exception cref="IOException">A file already exists or can't be written.</exception>
-    internal static string[] MakeAuthority(string folder, TimeSpan holds, DateTimeOffset now)
+    internal static string[] MakeAuthority(string folder, TimeSpan validity, DateTimeOffset now)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest("CN=RaftCluster CA", key, HashAlgorithmName.SHA256);
         request.CertificateExtensions.Add(new X509BasicConstraintsExtension(certificateAuthority: true, hasPathLengthConstraint: true, pathLengthConstraint: 0, critical: true));
         request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign | X509KeyUsageFlags.CrlSign, critical: true));
         request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, critical: false));
-        using var made = request.CreateSelfSigned(now - _behind, now + holds);
+        using var made = request.CreateSelfSigned(now - _backdating, now + validity);
         return Write(folder, Authority, made.ExportCertificatePem(), key);
     }
 
@@ -39,12 +39,12 @@ internal static class CertificateFiles
     /// <param name="folder">Where the CA is, and the files go.</param>
     /// <param name="node">The node's id.</param>
     /// <param name="addresses">Names and IP addresses of it.</param>
-    /// <param name="holds">The validity period, capped at the CA's expiry.</param>
+    /// <param name="validity">The validity period, capped at the CA's expiry.</param>
     /// <param name="now">The current time.</param>
     /// <returns>The files that were made.</returns>
     /// <exception cref="IOException">The CA is missing, or a file already exists or can't be written.</exception>
     /// <exception cref="ArgumentException">An address is neither a DNS name nor an IP address.</exception>
-    internal static string[] MakeNode(string folder, string node, IEnumerable<string> addresses, TimeSpan holds, DateTimeOffset now)
+    internal static string[] MakeNode(string folder, string node, IEnumerable<string> addresses, TimeSpan validity, DateTimeOffset now)
     {
         using var authority = ReadAuthority(folder);
         var names = new SubjectAlternativeNameBuilder();
@@ -61,7 +61,7 @@ internal static class CertificateFiles
             }
         }
 
-        return MakeSigned(folder, authority, node, [_ofServers, _ofClients], names.Build(), holds, now);
+        return MakeSigned(folder, authority, node, [_serverAuthentication, _clientAuthentication], names.Build(), validity, now);
     }
 
     /// <summary>
@@ -71,9 +71,9 @@ internal static class CertificateFiles
     /// <inheritdoc cref="MakeNode"/>
     /// <param name="folder">Where the CA is, and the files go.</param>
     /// <param name="name">The name of the client's token.</param>
-    /// <param name="holds">The validity period, capped at the CA's expiry.</param>
+    /// <param name="validity">The validity period, capped at the CA's expiry.</param>
     /// <param name="now">The current time.</param>
-    internal static string[] MakeClient(string folder, string name, TimeSpan holds, DateTimeOffset now)
+    internal static string[] MakeClient(string folder, string name, TimeSpan validity, DateTimeOffset now)
     {
         if (name.Length is 0 or > 64
             || !name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.' or ':' or '@'))
@@ -83,11 +83,11 @@ internal static class CertificateFiles
         }
 
         using var authority = ReadAuthority(folder);
-        return MakeSigned(folder, authority, name, [_ofClients], null, holds, now);
+        return MakeSigned(folder, authority, name, [_clientAuthentication], null, validity, now);
     }
 
     private static string[] MakeSigned(
-        string folder, X509Certificate2 authority, string name, OidCollection uses, X509Extension? names, TimeSpan holds, DateTimeOffset now)
+        string folder, X509Certificate2 authority, string name, OidCollection uses, X509Extension? names, TimeSpan validity, DateTimeOffset now)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest($"CN={name}", key, HashAlgorithmName.SHA256);
@@ -100,9 +100,9 @@ internal static class CertificateFiles
         }
 
         request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromCertificate(authority, includeKeyIdentifier: true, includeIssuerAndSerial: false));
-        var end = now + holds;
+        var end = now + validity;
         var last = new DateTimeOffset(authority.NotAfter.ToUniversalTime(), TimeSpan.Zero);
-        using var made = request.Create(authority, now - _behind, end < last ? end : last, RandomNumberGenerator.GetBytes(16));
+        using var made = request.Create(authority, now - _backdating, end < last ? end : last, RandomNumberGenerator.GetBytes(16));
         return Write(folder, name, made.ExportCertificatePem(), key);
     }
 

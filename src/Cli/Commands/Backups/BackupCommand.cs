@@ -36,7 +36,7 @@ internal static class BackupCommand
             [
                 "backup", "verify", .. Full(context.Parsed.GetRequiredValue(files)),
                 .. (string[])(context.Parsed.GetValue(quick) ? ["--quick"] : []),
-                .. Stated("--scratch", context.Parsed.GetValue(scratch) is { } folder ? Path.GetFullPath(folder) : null),
+                .. OptionalArgument("--scratch", context.Parsed.GetValue(scratch) is { } folder ? Path.GetFullPath(folder) : null),
             ],
             static () => "verifying")));
         return command;
@@ -82,27 +82,27 @@ internal static class BackupCommand
                     "backup", "restore", .. Full(parsed.GetRequiredValue(files)),
                     "--data", Path.GetFullPath(parsed.GetRequiredValue(data)),
                     "--node", parsed.GetRequiredValue(node),
-                    .. Stated("--http", parsed.GetValue(http)),
-                    .. Stated("--peer", parsed.GetValue(peer)),
-                    .. Stated("--cluster", parsed.GetValue(cluster)),
-                    .. Stated("--to-revision", parsed.GetValue(revision)?.ToString(CultureInfo.InvariantCulture)),
-                    .. raise.Stated(parsed),
+                    .. OptionalArgument("--http", parsed.GetValue(http)),
+                    .. OptionalArgument("--peer", parsed.GetValue(peer)),
+                    .. OptionalArgument("--cluster", parsed.GetValue(cluster)),
+                    .. OptionalArgument("--to-revision", parsed.GetValue(revision)?.ToString(CultureInfo.InvariantCulture)),
+                    .. raise.ToArguments(parsed),
                     .. (string[])(parsed.GetValue(later) ? ["--rows-later"] : []),
                 ],
-                () => Restored(parsed.GetRequiredValue(data), parsed.GetRequiredValue(files)));
+                () => RestoreProgress(parsed.GetRequiredValue(data), parsed.GetRequiredValue(files)));
         }));
         return command;
     }
 
     /// <summary>Estimates the progress of a restore: the folder grows to about the size of the backup files.</summary>
-    private static string Restored(string folder, string[] files)
+    private static string RestoreProgress(string folder, string[] files)
     {
         try
         {
             var whole = Math.Max(1, files.Sum(static file => new FileInfo(file).Length));
             var written = new DirectoryInfo(folder).EnumerateFiles("*", SearchOption.AllDirectories)
                 .Sum(static file => file.Length);
-            return $"restoring: {Math.Min(99, written * 100 / whole)} %, {Bytes.Show(written)} written";
+            return $"restoring: {Math.Min(99, written * 100 / whole)} %, {Bytes.Format(written)} written";
         }
         catch (Exception changed) when (changed is IOException or UnauthorizedAccessException)
         {
@@ -122,5 +122,5 @@ internal static class BackupCommand
         ? throw new ArgumentException($"{file} is a folder: name the backup's file in it.")
         : Path.GetFullPath(file));
 
-    private static string[] Stated(string option, string? value) => value is null ? [] : [option, value];
+    private static string[] OptionalArgument(string option, string? value) => value is null ? [] : [option, value];
 }

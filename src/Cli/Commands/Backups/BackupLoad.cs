@@ -14,8 +14,8 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal static class BackupLoad
 {
-    private const int MostRows = 1000;
-    private const int MostBytes = 1 << 20;
+    private const int MaxRows = 1000;
+    private const int MaxBytes = 1 << 20;
 
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
@@ -30,7 +30,7 @@ internal static class BackupLoad
             {
                 return await RunAsync(context, client, Path.GetFullPath(context.Parsed.GetRequiredValue(file)));
             }
-            catch (Exception failed) when (failed is Win32Exception or UpRefusedException)
+            catch (Exception failed) when (failed is Win32Exception or UpRejectedException)
             {
                 return context.Fail(ExitCodes.Local, "node-program", failed.Message);
             }
@@ -83,7 +83,7 @@ var loaded = 0L;
         var length = new byte[sizeof(ushort)];
         try
         {
-            for (var count = 0; count < MostRows && batch.Length < MostBytes; count++)
+            for (var count = 0; count < MaxRows && batch.Length < MaxBytes; count++)
             {
                 await rows.ReadExactlyAsync(length, cancellation);
                 var head = new byte[BinaryPrimitives.ReadUInt16LittleEndian(length) + sizeof(int)];

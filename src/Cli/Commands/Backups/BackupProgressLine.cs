@@ -8,12 +8,12 @@ internal sealed class BackupProgressLine(Terminal terminal) : IProgress<BackupPr
     private readonly ProgressLine _line = new(terminal);
 
     /// <summary>Whether any progress has been reported.</summary>
-    internal bool HasBegun { get; private set; }
+    internal bool HasStarted { get; private set; }
 
     /// <inheritdoc/>
     public void Report(BackupProgress value)
     {
-        HasBegun = true;
+        HasStarted = true;
         var percent = value.Expected is > 0 and var expected ? $"{Math.Min(100, value.Bytes * 100 / expected),3} %, " : "";
         _line.Show(seconds => $"{value.Info.Node}: {percent}{value.Bytes >> 10} KiB, {value.Bytes / seconds / (1 << 20):f1} MiB/s");
     }

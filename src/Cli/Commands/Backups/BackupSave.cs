@@ -11,10 +11,10 @@ internal sealed class BackupSave
     private const string StandardOutput = "-";
 
     /// <summary>A node that does not report its status within this time is not asked for a backup.</summary>
-    private static readonly TimeSpan _longestLook = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _maxStatusWait = TimeSpan.FromSeconds(2);
 
     /// <summary>The minimum time a node gets to start the backup, however long earlier attempts took.</summary>
-    private static readonly TimeSpan _shortestTry = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan _minAttemptTime = TimeSpan.FromMilliseconds(500);
 
     private readonly Argument<string> _file = new("file") { Description = "The file to make; '-' for standard output.", Validators = { OutputPath.Check } };
 
@@ -62,9 +62,9 @@ internal sealed class BackupSave
                 ExitCodes.Local, "exists", $"{file} is there already", "Nothing is overwritten without --force; name another file.");
         }
 
-        if (!TryReadSince(context, out var since, out var goesOn, out var fault))
+        if (!TryReadSince(context, out var since, out var baseBackup, out var error))
         {
-            return context.Fail(ExitCodes.Usage, "since", fault!);
+            return context.Fail(ExitCodes.Usage, "since", error!);
         }
 
         var begun = context.Terminal.Time.GetTimestamp();
@@ -89,13 +89,13 @@ internal sealed class BackupSave
         try
         {
             return file == StandardOutput
-                ? await PassAsync(context, client, nodes, options, goesOn)
-                : await SaveAsync(context, client, nodes, options, goesOn, file, overwrites);
+                ? await WriteToStandardOutputAsync(context, client, nodes, options, baseBackup)
+                : await SaveAsync(context, client, nodes, options, baseBackup, file, overwrites);
         }
         catch (RaftClusterException dropped) when (dropped.Code == "compacted")
         {
             return context.Fail(
-                ExitCodes.Refused, "compacted", dropped.Message, "Take a full backup: the same command without --since.");
+                ExitCodes.Rejected, "compacted", dropped.Message, "Take a full backup: the same command without --since.");
         }
         catch (ClusterUnavailableException late) when (late.InnerException is OperationCanceledException)
         {
@@ -114,13 +114,13 @@ internal sealed class BackupSave
     }
 
     private static async Task<int> SaveAsync(
-        CommandContext context, RaftClusterClient client, List<MemberInfo> nodes, BackupOptions options, BackupInfo? goesOn, string file, bool overwrites)
+        CommandContext context, RaftClusterClient client, List<MemberInfo> nodes, BackupOptions options, BackupInfo? baseBackup, string file, bool overwrites)
     {
         await using var target = SavedFile.Begin(file);
-        var saved = await AskAsync(context, client, nodes, options, target.Stream);
-        if (Mismatch(saved.Info, goesOn) is { } mismatch)
+        var saved = await DownloadAsync(context, client, nodes, options, target.Stream);
+        if (Mismatch(saved.Info, baseBackup) is { } mismatch)
         {
-            return context.Fail(ExitCodes.Refused, "other-history", mismatch, "Take a full backup: the same command without --since.");
+            return context.Fail(ExitCodes.Rejected, "other-history", mismatch, "Take a full backup: the same command without --since.");
         }
 
         await target.SaveAsync(overwrites);
@@ -128,14 +128,14 @@ internal sealed class BackupSave
         return ExitCodes.Ok;
     }
 
-    private static async Task<int> PassAsync(
-        CommandContext context, RaftClusterClient client, List<MemberInfo> nodes, BackupOptions options, BackupInfo? goesOn)
+    private static async Task<int> WriteToStandardOutputAsync(
+        CommandContext context, RaftClusterClient client, List<MemberInfo> nodes, BackupOptions options, BackupInfo? baseBackup)
     {
-        var saved = await AskAsync(context, client, nodes, options, context.Terminal.OutBytes);
+        var saved = await DownloadAsync(context, client, nodes, options, context.Terminal.OutBytes);
         await context.Terminal.OutBytes.FlushAsync(context.Cancellation);
-        if (Mismatch(saved.Info, goesOn) is { } mismatch)
+        if (Mismatch(saved.Info, baseBackup) is { } mismatch)
         {
-            return context.Fail(ExitCodes.Refused, "other-history", mismatch, "Discard what was written.");
+            return context.Fail(ExitCodes.Rejected, "other-history", mismatch, "Discard what was written.");
         }
 
         await context.Terminal.Error.WriteLineAsync(context.Json ? JsonOf("-", saved) : TextOf("standard output", saved));
@@ -146,7 +146,7 @@ internal sealed class BackupSave
     /// Tries the nodes in order until one starts sending. Each gets half of the remaining time, and the last gets all
     /// of it.
     /// </summary>
-    private static async Task<BackupResult> AskAsync(
+    private static async Task<BackupResult> DownloadAsync(
         CommandContext context, RaftClusterClient client, List<MemberInfo> nodes, BackupOptions options, Stream target)
     {
         var begun = context.Terminal.Time.GetTimestamp();
@@ -154,14 +154,14 @@ internal sealed class BackupSave
         {
             var left = options.Patience!.Value - context.Terminal.Time.GetElapsedTime(begun);
             var share = at + 1 < nodes.Count ? left / 2 : left;
-            var asked = options with { Patience = share > _shortestTry ? share : _shortestTry };
+            var asked = options with { Patience = share > _minAttemptTime ? share : _minAttemptTime };
             var shown = new BackupProgressLine(context.Terminal);
             try
             {
                 return await client.BackUpAsync(nodes[at].Url!, target, asked, shown, context.Cancellation);
             }
             catch (RaftClusterException failed)
-                when (!shown.HasBegun && at + 1 < nodes.Count && failed is ClusterUnavailableException or { Retryable: true })
+                when (!shown.HasStarted && at + 1 < nodes.Count && failed is ClusterUnavailableException or { Retryable: true })
             {
                 await context.Terminal.Error.WriteLineAsync($"raftctl: {nodes[at].Id} made no backup, so {nodes[at + 1].Id} is asked: {failed.Message}");
             }
@@ -180,7 +180,7 @@ internal sealed class BackupSave
     {
         // Queries the endpoints in parallel, then the members they report. However many hang, half of the timeout
         // remains.
-        var timeLimit = context.Timeout / 4 < _longestLook ? context.Timeout / 4 : _longestLook;
+        var timeLimit = context.Timeout / 4 < _maxStatusWait ? context.Timeout / 4 : _maxStatusWait;
         var views = await StatusCommand.ViewsAsync(client, context.Nodes, timeLimit, context.Cancellation);
         var statuses = views.Select(view => view.Status).OfType<ClusterStatus>().ToArray();
         // If no node responded, keep retrying until the timeout.
@@ -189,7 +189,7 @@ internal sealed class BackupSave
         var silent = statuses.Length == 0 || named is not null ? [] : views.Where(view => view.Status is null && view.Id is not null).ToArray();
         foreach (var view in silent)
         {
-            await context.Terminal.Error.WriteLineAsync($"raftctl: {view.Id} {(view.IsStranger ? "is of another cluster" : "does not respond")}, and is passed over");
+            await context.Terminal.Error.WriteLineAsync($"raftctl: {view.Id} {(view.IsForeign ? "is of another cluster" : "does not respond")}, and is passed over");
         }
 
         return
@@ -202,11 +202,11 @@ internal sealed class BackupSave
         ];
     }
 
-    private bool TryReadSince(CommandContext context, out long? since, out BackupInfo? goesOn, out string? fault)
+    private bool TryReadSince(CommandContext context, out long? since, out BackupInfo? baseBackup, out string? error)
     {
         since = null;
-goesOn = null;
-fault = null;
+baseBackup = null;
+error = null;
         if (context.Parsed.GetValue(_since) is not { } text)
         {
             return true;
@@ -221,21 +221,21 @@ fault = null;
         try
         {
             using var file = File.OpenRead(text);
-            goesOn = BackupInfo.Read(file);
-            since = goesOn.Revision;
+            baseBackup = BackupInfo.Read(file);
+            since = baseBackup.Revision;
             return true;
         }
         catch (Exception unread) when (unread is IOException or UnauthorizedAccessException or InvalidDataException)
         {
-            fault = $"--since '{text}' is neither a revision nor a backup: {unread.Message}";
+            error = $"--since '{text}' is neither a revision nor a backup: {unread.Message}";
             return false;
         }
     }
 
-    private static string? Mismatch(BackupInfo made, BackupInfo? goesOn) =>
-        goesOn is null || (goesOn.ClusterId == made.ClusterId && goesOn.Epoch == made.Epoch)
+    private static string? Mismatch(BackupInfo made, BackupInfo? baseBackup) =>
+        baseBackup is null || (baseBackup.ClusterId == made.ClusterId && baseBackup.Epoch == made.Epoch)
             ? null
-            : $"the base backup is from cluster {goesOn.ClusterId}, epoch {goesOn.Epoch}, and this cluster is {made.ClusterId}, epoch {made.Epoch}";
+            : $"the base backup is from cluster {baseBackup.ClusterId}, epoch {baseBackup.Epoch}, and this cluster is {made.ClusterId}, epoch {made.Epoch}";
 
     private static string TextOf(string file, BackupResult saved)
     {

@@ -36,7 +36,7 @@ internal static class RecoverCommand
                 "recover",
                 "--data", context.Parsed.GetRequiredValue(data),
                 .. (string[])(context.Parsed.GetValue(accept) ? ["--i-accept-data-loss"] : []),
-                .. raise.Stated(context.Parsed),
+                .. raise.ToArguments(context.Parsed),
             ])));
         return command;
     }

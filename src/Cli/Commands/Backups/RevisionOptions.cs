@@ -18,6 +18,6 @@ internal sealed class RevisionOptions
     };
 
     /// <summary>Returns the specified options as arguments for <c>raftcluster-node</c>.</summary>
-    internal IEnumerable<string> Stated(ParseResult parsed) =>
+    internal IEnumerable<string> ToArguments(ParseResult parsed) =>
         new[] { Raise, Keep }.Where(option => parsed.GetValue(option)).Select(static option => option.Name);
 }

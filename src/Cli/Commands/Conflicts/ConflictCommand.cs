@@ -24,7 +24,7 @@ internal static class ConflictCommand
     };
 
     /// <summary>Formats a version as tab-separated columns: id, state, time and value.</summary>
-    internal static string Say(RowVersion version) => string.Join('\t', Cells(version));
+    internal static string FormatVersion(RowVersion version) => string.Join('\t', Cells(version));
 
     private static string[] Cells(RowVersion version) =>
     [
@@ -58,7 +58,7 @@ internal static class ConflictCommand
                 }
 
                 await WriteAsync(context, row, list, [RowText.Escaped(row.Key)]);
-                if (terminal.IsUnread())
+                if (terminal.IsReaderGone())
                 {
                     break;
                 }

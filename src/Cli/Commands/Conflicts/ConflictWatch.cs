@@ -71,7 +71,7 @@ internal static class ConflictWatch
         try
         {
             await FollowAsync(context, client, rows, pause, decider.DecideAsync, stop.Token);
-            return decider.HasFailed ? ExitCodes.Refused : ExitCodes.Ok;
+            return decider.HasFailed ? ExitCodes.Rejected : ExitCodes.Ok;
         }
         catch (OperationCanceledException) when (held.Lost.IsCancellationRequested && !context.Cancellation.IsCancellationRequested)
         {
@@ -80,11 +80,11 @@ internal static class ConflictWatch
     }
 
     /// <summary>
-    /// Polls for open conflicts, and calls <paramref name="see"/> once for each, and again when its row changes.
+    /// Polls for open conflicts, and calls <paramref name="handle"/> once for each, and again when its row changes.
     /// </summary>
     private static async Task FollowAsync(
         CommandContext context, RaftClusterClient client, Rows rows, TimeSpan? pause,
-        Func<RowConflict, CancellationToken, Task> see, CancellationToken stop)
+        Func<RowConflict, CancellationToken, Task> handle, CancellationToken stop)
     {
         var known = new Dictionary<string, string>(StringComparer.Ordinal);
         while (true)
@@ -95,7 +95,7 @@ internal static class ConflictWatch
                 if (row.IsOpen && open.Add(row.Key) && known.GetValueOrDefault(row.Key) != row.Context)
                 {
                     known[row.Key] = row.Context;
-                    await see(row, stop);
+                    await handle(row, stop);
                 }
             }
 
@@ -104,7 +104,7 @@ internal static class ConflictWatch
                 known.Remove(gone);
             }
 
-            if (pause is not { } time || context.Terminal.IsUnread())
+            if (pause is not { } time || context.Terminal.IsReaderGone())
             {
                 return;
             }
@@ -117,7 +117,7 @@ internal static class ConflictWatch
     {
         foreach (var line in context.Json
             ? [JsonSerializer.Serialize(row, CliJson.Readable.RowConflict)]
-            : row.Versions.Select(version => $"{RowText.Escaped(row.Key)}\t{ConflictCommand.Say(version)}"))
+            : row.Versions.Select(version => $"{RowText.Escaped(row.Key)}\t{ConflictCommand.FormatVersion(version)}"))
         {
             await context.Terminal.Out.WriteLineAsync(line);
         }

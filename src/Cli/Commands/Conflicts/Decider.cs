@@ -20,28 +20,28 @@ internal sealed class Decider(CommandContext context, RaftClusterClient client, 
     /// <summary>Runs the program for one conflict, and applies its decision.</summary>
     internal async Task DecideAsync(RowConflict row, CancellationToken stop)
     {
-        var (code, said) = await RunAsync(row, stop);
+        var (code, output) = await RunAsync(row, stop);
         if (code != 0)
         {
             await FailAsync(row, $"the command ended with exit code {code}");
             return;
         }
 
-        if (said.AsSpan().Trim().IsEmpty)
+        if (output.AsSpan().Trim().IsEmpty)
         {
-            await SayAsync(row, "left");
+            await PrintResultAsync(row, "left");
             return;
         }
 
         byte[]? value;
         try
         {
-            using var json = JsonDocument.Parse(said);
+            using var json = JsonDocument.Parse(output);
             value = json.RootElement.ValueKind is JsonValueKind.Null ? null : JsonSerializer.SerializeToUtf8Bytes(json.RootElement, CliJson.Readable.JsonElement);
         }
         catch (JsonException malformed)
         {
-            await FailAsync(row, $"the command printed no JSON: {JsonFault.Of(malformed)}");
+            await FailAsync(row, $"the command printed no JSON: {JsonErrorText.Of(malformed)}");
             return;
         }
 
@@ -49,13 +49,13 @@ internal sealed class Decider(CommandContext context, RaftClusterClient client, 
         {
             await client.Conflicts.ResolveAsync(table, row, value is null ? null : (ReadOnlyMemory<byte>?)value, stop);
         }
-        catch (RaftClusterException refused) when (refused is not ClusterUnavailableException)
+        catch (RaftClusterException rejected) when (rejected is not ClusterUnavailableException)
         {
-            await FailAsync(row, refused.Message);
+            await FailAsync(row, rejected.Message);
             return;
         }
 
-        await SayAsync(row, value is null ? "removed" : "written");
+        await PrintResultAsync(row, value is null ? "removed" : "written");
     }
 
     private async Task<(int Code, string Said)> RunAsync(RowConflict row, CancellationToken stop)
@@ -65,14 +65,14 @@ internal sealed class Decider(CommandContext context, RaftClusterClient client, 
         start.Environment["RAFT_TABLE"] = table;
 start.Environment["RAFT_KEY"] = row.Key;
         start.Environment["RAFT_ENDPOINTS"] = context.Endpoints;
-        using var process = Process.Start(InheritedBytes.KeptIn(start))
+        using var process = Process.Start(InheritedBytes.PreserveIn(start))
             ?? throw new Win32Exception("no process was started");
         try
         {
-            var said = process.StandardOutput.ReadToEndAsync(stop);
-            await TellAsync(process.StandardInput, row);
+            var output = process.StandardOutput.ReadToEndAsync(stop);
+            await WriteInputAsync(process.StandardInput, row);
             await process.WaitForExitAsync(stop);
-            return (process.ExitCode, await said);
+            return (process.ExitCode, await output);
         }
         catch (OperationCanceledException)
         {
@@ -82,7 +82,7 @@ start.Environment["RAFT_KEY"] = row.Key;
         }
     }
 
-    private static async Task TellAsync(StreamWriter input, RowConflict row)
+    private static async Task WriteInputAsync(StreamWriter input, RowConflict row)
     {
         try
         {
@@ -102,7 +102,7 @@ start.Environment["RAFT_KEY"] = row.Key;
             $"raftctl: {table}/{RowText.Escaped(row.Key)} stays as it is: {RowText.Printable(why)}");
     }
 
-    private async Task SayAsync(RowConflict row, string result)
+    private async Task PrintResultAsync(RowConflict row, string result)
     {
         await context.Terminal.Out.WriteLineAsync(context.Json
             ? JsonSerializer.Serialize(new ResolvedLine(table, row.Key, result), CliJson.Readable.ResolvedLine)

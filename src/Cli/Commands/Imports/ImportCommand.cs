@@ -6,7 +6,7 @@ namespace RaftCluster.Cli;
 internal static class ImportCommand
 {
     /// <summary>The number of concurrent writes, which the client batches into shared requests.</summary>
-    private const int AtOnce = 512;
+    private const int Concurrency = 512;
 
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
@@ -45,7 +45,7 @@ internal static class ImportCommand
                 result.AddError("--to requires --prefix, which it replaces.");
             }
 
-            if (etcd.FaultOf(result, file, [table, format, keep, leased]) is { } fault)
+            if (etcd.Validate(result, file, [table, format, keep, leased]) is { } fault)
             {
                 result.AddError(fault);
             }
@@ -93,7 +93,7 @@ internal static class ImportCommand
 
                 await using var text = await InputText.Utf8Async(source, context.Cancellation);
                 return await new ImportRun(context, client, plan, total)
-                    .WriteAsync(new ImportReader(text, parsed.GetValue(format)), AtOnce);
+                    .WriteAsync(new ImportReader(text, parsed.GetValue(format)), Concurrency);
             },
             static options => options with { GatherWrites = true }));
         return command;
@@ -108,15 +108,15 @@ internal static class ImportCommand
         await using var text = await InputText.Utf8Async(source, cancellation);
         await foreach (var row in new ImportReader(text, format).ReadAsync(cancellation))
         {
-            if (!plan.Means(row) || plan.LeavesOut(row))
+            if (!plan.Matches(row) || plan.LeavesOut(row))
             {
                 continue;
             }
 
             rows++;
-            if (!plan.SkipsRefused && plan.FaultOf(row) is { } fault)
+            if (!plan.SkipsRejected && plan.Validate(row) is { } fault)
             {
-                throw new InvalidDataException($"{ImportRun.Place(row)} can't be written, and so nothing was: {fault}");
+                throw new InvalidDataException($"{ImportRun.DescribeRow(row)} can't be written, and so nothing was: {fault}");
             }
         }
 

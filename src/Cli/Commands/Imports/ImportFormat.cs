@@ -21,7 +21,7 @@ internal enum ImportFormat
 /// Detects a file's format from property names that survive filtering of an export. For rows with only a key and a
 /// value ("bare" rows), the values decide. If they are ambiguous, it fails rather than guess.
 /// </summary>
-internal sealed class FormatJudge(ImportFormat? stated)
+internal sealed class FormatDetector(ImportFormat? specified)
 {
     private static readonly (string Member, ImportFormat Format)[] _marks =
     [
@@ -49,9 +49,9 @@ internal sealed class FormatJudge(ImportFormat? stated)
     internal bool IsCertain => (!_hasBare || _bare is not null) && (!_hasEtcd || _hasEtcdValue);
 
     /// <summary>Collects the evidence from one row.</summary>
-    internal void See(in JsonRecord record)
+    internal void Observe(in JsonRecord record)
     {
-        if (stated is not null)
+        if (specified is not null)
         {
             return;
         }
@@ -64,7 +64,7 @@ internal sealed class FormatJudge(ImportFormat? stated)
                 _hasEtcdValue |= row.TryGetProperty("value", out _);
                 break;
             case null when _bare is null:
-                SeeBare(row, record.Place);
+                ObserveBare(row, record.Place);
                 break;
         }
     }
@@ -92,7 +92,7 @@ internal sealed class FormatJudge(ImportFormat? stated)
     }
 
     /// <summary>Returns a row's format.</summary>
-    internal ImportFormat Of(in JsonRecord record) => stated ?? MarkOf(record) ?? _bare ?? ImportFormat.Raftctl;
+    internal ImportFormat Of(in JsonRecord record) => specified ?? MarkOf(record) ?? _bare ?? ImportFormat.Raftctl;
 
     private ImportFormat? MarkOf(in JsonRecord record)
     {
@@ -118,7 +118,7 @@ internal sealed class FormatJudge(ImportFormat? stated)
         return null;
     }
 
-    private void SeeBare(JsonElement row, RecordPlace place)
+    private void ObserveBare(JsonElement row, RecordPlace place)
     {
         if (!row.TryGetProperty("value", out var value) || value is { ValueKind: JsonValueKind.Null })
         {

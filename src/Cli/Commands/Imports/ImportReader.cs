@@ -15,10 +15,10 @@ namespace RaftCluster.Cli;
 internal sealed class ImportReader(Stream file, ImportFormat? format)
 {
     /// <summary>The maximum number of rows to buffer while the format is undetermined.</summary>
-    private const int MostUncertain = 1_000;
+    private const int MaxUncertain = 1_000;
 
     private readonly JsonRecords _records = new(file);
-    private readonly FormatJudge _judge = new(format);
+    private readonly FormatDetector _detector = new(format);
 
     /// <summary>The formats encountered so far.</summary>
     internal SortedSet<ImportFormat> Formats { get; } = [];
@@ -37,14 +37,14 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
         {
             if (!isDecided)
             {
-                _judge.See(record);
+                _detector.Observe(record);
                 uncertain.Add(record);
-                if (uncertain.Count == MostUncertain)
+                if (uncertain.Count == MaxUncertain)
                 {
-                    _judge.Decide();
+                    _detector.Decide();
                     isDecided = true;
                 }
-                else if (!_judge.IsCertain)
+                else if (!_detector.IsCertain)
                 {
                     continue;
                 }
@@ -63,7 +63,7 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
 
         if (uncertain.Count > 0)
         {
-            _judge.Decide();
+            _detector.Decide();
             foreach (var held in uncertain)
             {
                 yield return Read(held);
@@ -73,7 +73,7 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
 
     private ImportedRow Read(JsonRecord record)
     {
-        var format = _judge.Of(record);
+        var format = _detector.Of(record);
         _ = Formats.Add(format);
         try
         {
@@ -81,17 +81,17 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
             {
                 ImportFormat.Etcd => Etcd(record),
                 ImportFormat.Consul => Consul(record),
-                _ => Own(record),
+                _ => Raftctl(record),
             };
         }
         catch (InvalidOperationException)
         {
             // The parser throws this for a string with invalid UTF-16.
-            return new ImportedRow(record.Line, "", default) { Fault = "it has half a surrogate pair, which is no text" };
+            return new ImportedRow(record.Line, "", default) { Error = "it has half a surrogate pair, which is no text" };
         }
     }
 
-    private static ImportedRow Own(JsonRecord record)
+    private static ImportedRow Raftctl(JsonRecord record)
     {
         var row = record.Value;
         if ((Bytes(row, "key64") is { } octets ? KeyText.Of(octets) : Text(row, "key")) is not { } key)
@@ -108,7 +108,7 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
         {
             if (ttl.ValueKind != JsonValueKind.Number || !ttl.TryGetDouble(out var left) || left is < 0 or > 1e14)
             {
-                return read with { Fault = "its ttlMs is not a number of milliseconds" };
+                return read with { Error = "its ttlMs is not a number of milliseconds" };
             }
 
             read = read with { TimeLeft = TimeSpan.FromMilliseconds(Math.Floor(left)) };
@@ -116,18 +116,18 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
 
         if (row.TryGetProperty("contentType", out var type) && type.ValueKind is not (JsonValueKind.String or JsonValueKind.Null))
         {
-            return read with { Fault = "its contentType is no text" };
+            return read with { Error = "its contentType is no text" };
         }
 
         read = read with { ContentType = type.ValueKind == JsonValueKind.String ? type.GetString() : null };
         if (row.TryGetProperty("value64", out _))
         {
-            return Bytes(row, "value64") is { } bytes ? read with { Value = bytes } : read with { Fault = "its value64 is no base64" };
+            return Bytes(row, "value64") is { } bytes ? read with { Value = bytes } : read with { Error = "its value64 is no base64" };
         }
 
         if (!row.TryGetProperty("value", out var value))
         {
-            return read with { Fault = "it has no value: was it listed with --keys?" };
+            return read with { Error = "it has no value: was it listed with --keys?" };
         }
 
         return value.ValueKind switch
@@ -135,8 +135,8 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
             JsonValueKind.String => read with { Value = Encoding.UTF8.GetBytes(value.GetString()!) },
             JsonValueKind.Object => read with { Value = JsonMarshal.GetRawUtf8Value(value).ToArray(), ContentType = null, IsObject = true },
             JsonValueKind.Number or JsonValueKind.True or JsonValueKind.False => read with { Value = JsonMarshal.GetRawUtf8Value(value).ToArray() },
-            JsonValueKind.Null => read with { Fault = "its value is null, which is no text: \"\" is an empty one" },
-            _ => read with { Fault = "its value is an array, and not text" },
+            JsonValueKind.Null => read with { Error = "its value is null, which is no text: \"\" is an empty one" },
+            _ => read with { Error = "its value is an array, and not text" },
         };
     }
 
@@ -150,7 +150,7 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
 
         if (Bytes(row, "key") is not { } name)
         {
-            return new ImportedRow(record.Line, "", default) { Fault = "its key is no base64, as etcd's are" };
+            return new ImportedRow(record.Line, "", default) { Error = "its key is no base64, as etcd's are" };
         }
 
         var key = KeyText.Of(name);
@@ -167,7 +167,7 @@ if (Bytes(row, "value") is { } value)
 return read with { Value = value };
 }
 
-return read with { Fault = "its value is no base64, as etcd's are" };
+return read with { Error = "its value is no base64, as etcd's are" };
     }
 
     private static ImportedRow Consul(JsonRecord record)
@@ -186,7 +186,7 @@ return read with { Fault = "its value is no base64, as etcd's are" };
         };
         if (!row.TryGetProperty(name, out var value))
 {
-return read with { Fault = "it has no value" };
+return read with { Error = "it has no value" };
 }
 
 if (value.ValueKind == JsonValueKind.Null)
@@ -199,12 +199,12 @@ if (Bytes(row, name) is { } bytes)
 return read with { Value = bytes };
 }
 
-return read with { Fault = "its value is no base64, as Consul's are" };
+return read with { Error = "its value is no base64, as Consul's are" };
     }
 
     private static ImportedRow Keyless(JsonRecord record) => new(record.Line, "", default)
     {
-        Fault = record.Value.TryGetProperty("changes", out _)
+        Error = record.Value.TryGetProperty("changes", out _)
             ? "it is a change, as 'raftctl watch --json' prints them, and no row: 'raftctl list --json' prints rows"
             : "it has no key",
     };

@@ -12,10 +12,10 @@ namespace RaftCluster.Cli;
 /// <param name="To">The prefix that replaces it; null keeps it.</param>
 /// <param name="KeepsExisting">Whether existing rows are left unchanged.</param>
 /// <param name="WithLeased">Whether rows that had a lease are imported as permanent rows.</param>
-/// <param name="SkipsRefused">Whether rows that can't be written are named and left out.</param>
-internal sealed record ImportPlan(string? Table, string Prefix, string? To, bool KeepsExisting, bool WithLeased, bool SkipsRefused)
+/// <param name="SkipsRejected">Whether rows that can't be written are named and left out.</param>
+internal sealed record ImportPlan(string? Table, string Prefix, string? To, bool KeepsExisting, bool WithLeased, bool SkipsRejected)
 {
-    private static readonly TimeSpan _longestLife = TimeSpan.FromDays(365);
+    private static readonly TimeSpan _maxTtl = TimeSpan.FromDays(365);
 
     internal bool HasColumns => Table is not null and not "kv";
 
@@ -23,7 +23,7 @@ internal sealed record ImportPlan(string? Table, string Prefix, string? To, bool
     /// Whether a row is skipped because it had a lease and the file has no usable remaining time for it.
     /// </summary>
     internal bool LeavesOut(ImportedRow row) =>
-        row.IsLeased && !WithLeased && !(row.TimeLeft <= _longestLife);
+        row.IsLeased && !WithLeased && !(row.TimeLeft <= _maxTtl);
 
     /// <summary>Returns a row's time to live; null for no expiry.</summary>
     /// <remarks>A node whose clock is behind may list slightly more than the maximum TTL that nodes accept.</remarks>
@@ -34,18 +34,18 @@ internal sealed record ImportPlan(string? Table, string Prefix, string? To, bool
             return null;
         }
 
-        return row.IsListed && row.TimeLeft > _longestLife ? _longestLife : row.TimeLeft;
+        return row.IsListed && row.TimeLeft > _maxTtl ? _maxTtl : row.TimeLeft;
     }
 
     /// <summary>Validates a row. Returns the error, or null.</summary>
-    internal string? FaultOf(ImportedRow row) => row.Fault
+    internal string? Validate(ImportedRow row) => row.Error
         ?? (row.IsObject && !HasColumns ? "it has columns: --table says which table it goes to"
             : !row.IsObject && HasColumns ? $"it has no columns, and so can't go to the table {Table}"
             : row.Key.Length == 0 ? "its key is empty"
             : null);
 
     /// <summary>Whether a row matches the prefix. A row with an unreadable key counts as matching.</summary>
-    internal bool Means(ImportedRow row) => row.Key.Length == 0 || row.Key.StartsWith(Prefix, StringComparison.Ordinal);
+    internal bool Matches(ImportedRow row) => row.Key.Length == 0 || row.Key.StartsWith(Prefix, StringComparison.Ordinal);
 
     internal string KeyOf(ImportedRow row) => To is null ? row.Key : To + row.Key[Prefix.Length..];
 }
@@ -54,13 +54,13 @@ internal sealed record ImportPlan(string? Table, string Prefix, string? To, bool
 internal sealed class ImportRun(CommandContext context, RaftClusterClient client, ImportPlan plan, long? total)
 {
     /// <summary>The minimum time to live that nodes accept.</summary>
-    private static readonly TimeSpan _shortestLife = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan _minTtl = TimeSpan.FromMilliseconds(100);
 
     private readonly ProgressLine _progress = new(context.Terminal);
     private readonly RowImport _writer = new(context, client, plan);
 
     // Of two rows with the same key the later one wins, so it waits until the earlier one is written.
-    private readonly ConcurrentDictionary<string, Task> _underWay = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, Task> _inFlight = new(StringComparer.Ordinal);
 
     private long _tried;
     private long _written;
@@ -68,7 +68,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     private long _leased;
     private long _expiring;
     private long _expired;
-    private long _refused;
+    private long _rejected;
     private long _unknown;
     private long _late;
     private long _flagged;
@@ -82,7 +82,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         {
             // After a failure, writes in flight run to completion so that they are counted.
             await Parallel.ForEachAsync(
-                Chosen(reader),
+                RowsToWrite(reader),
                 new ParallelOptions { MaxDegreeOfParallelism = atOnce, CancellationToken = context.Cancellation },
                 async (write, _) => await WriteAsync(write));
         }
@@ -98,7 +98,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             System.Runtime.ExceptionServices.ExceptionDispatchInfo.Throw(failure);
         }
 
-        await SayAsync(reader);
+        await PrintSummaryAsync(reader);
         if (_late > 0)
         {
             await context.Terminal.Error.WriteLineAsync(
@@ -106,16 +106,16 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
                 + "'raftctl site list' shows how far it lags.");
         }
 
-        return (_refused, _late) switch
+        return (_rejected, _late) switch
         {
-            ( > 0, _) => ExitCodes.Refused,
+            ( > 0, _) => ExitCodes.Rejected,
             (_, > 0) => ExitCodes.NotOnEveryDisk,
             _ => ExitCodes.Ok,
         };
     }
 
     /// <summary>Yields the rows to write, each once no other write of its key is in flight.</summary>
-    private async IAsyncEnumerable<Writing> Chosen(ImportReader reader, [EnumeratorCancellation] CancellationToken cancellation = default)
+    private async IAsyncEnumerable<Writing> RowsToWrite(ImportReader reader, [EnumeratorCancellation] CancellationToken cancellation = default)
     {
         await foreach (var row in reader.ReadAsync(cancellation))
         {
@@ -124,7 +124,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
                 yield break;
             }
 
-            if (!plan.Means(row))
+            if (!plan.Matches(row))
             {
                 continue;
             }
@@ -135,27 +135,27 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
                 continue;
             }
 
-            if (plan.TimeToLiveOf(row) < _shortestLife)
+            if (plan.TimeToLiveOf(row) < _minTtl)
             {
                 _expired++;
                 continue;
             }
 
-            if (plan.FaultOf(row) is { } fault)
+            if (plan.Validate(row) is { } fault)
             {
-                await RefuseAsync(row, new InvalidDataException(fault));
+                await RejectAsync(row, new InvalidDataException(fault));
                 continue;
             }
 
             var key = plan.KeyOf(row);
-            if (_underWay.TryGetValue(key, out var earlier))
+            if (_inFlight.TryGetValue(key, out var earlier))
             {
                 await earlier;
             }
 
             _flagged += row.HasFlags ? 1 : 0;
             var writing = new Writing(row, key, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
-            _underWay[key] = writing.End.Task;
+            _inFlight[key] = writing.End.Task;
             yield return writing;
         }
     }
@@ -172,7 +172,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         }
         finally
         {
-            _ = _underWay.TryRemove(write.Key, out _);
+            _ = _inFlight.TryRemove(write.Key, out _);
             write.End.SetResult();
         }
 
@@ -199,9 +199,9 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             _ = Interlocked.Increment(ref _late);
             _ = Interlocked.Add(ref _expiring, left is not null ? 1 : 0);
         }
-        catch (Exception refused) when (IsOwnFault(refused))
+        catch (Exception rejected) when (IsRowError(rejected))
         {
-            await RefuseAsync(row, refused);
+            await RejectAsync(row, rejected);
         }
         catch (Exception failed) when (failed is RaftClusterException or OperationCanceledException)
         {
@@ -215,7 +215,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     }
 
     /// <summary>Whether a failure is specific to this row, so that others can still be written.</summary>
-    private static bool IsOwnFault(Exception failure) => failure switch
+    private static bool IsRowError(Exception failure) => failure switch
     {
         ArgumentException => true,
         ClusterUnavailableException or OutcomeUnknownException => false,
@@ -223,16 +223,16 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         _ => false,
     };
 
-    private async Task RefuseAsync(ImportedRow row, Exception why)
+    private async Task RejectAsync(ImportedRow row, Exception why)
     {
-        if (!plan.SkipsRefused)
+        if (!plan.SkipsRejected)
         {
             _stop ??= new Stop(row, why);
             return;
         }
 
-        _ = Interlocked.Increment(ref _refused);
-        await context.Terminal.Error.WriteLineAsync($"{Place(row)} is left out: {RowText.Printable(why.Message)}");
+        _ = Interlocked.Increment(ref _rejected);
+        await context.Terminal.Error.WriteLineAsync($"{DescribeRow(row)} is left out: {RowText.Printable(why.Message)}");
     }
 
     private string WhereItEnded(Exception failure)
@@ -243,7 +243,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             $"{Rows(_written)} written{kept}{(_unknown > 0 ? $", and up to {_unknown} more may be" : "")}.");
         var fate = failure is OutcomeUnknownException ? "may not have been written" : "was not written";
         return _stop is not { } stop || failure is OperationCanceledException ? others
-            : $"{Place(stop.Row)} {fate}, and ended it; {others} {NextStep(failure)}";
+            : $"{DescribeRow(stop.Row)} {fate}, and ended it; {others} {NextStep(failure)}";
     }
 
     private static string NextStep(Exception failure) => failure switch
@@ -255,23 +255,23 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         RaftClusterException { Code: "table-absent" } =>
             "Make the table first, with 'raftctl table create'. Then run it again.",
         RaftClusterException { Code: "unauthenticated" } => "Run it again with a token that the nodes know.",
-        _ when failure is InvalidDataException || IsOwnFault(failure) =>
+        _ when failure is InvalidDataException || IsRowError(failure) =>
             "--skip-refused names such rows, and continues without them.",
         _ => "Run again, it writes them all.",
     };
 
-    internal static string Place(ImportedRow row) => row.Key.Length == 0
+    internal static string DescribeRow(ImportedRow row) => row.Key.Length == 0
         ? string.Create(CultureInfo.InvariantCulture, $"The row on line {row.Line}")
         : string.Create(CultureInfo.InvariantCulture, $"The row '{RowText.Escaped(row.Key)}' on line {row.Line}");
 
     private static string Rows(long count) => string.Create(CultureInfo.InvariantCulture, $"{count} {(count == 1 ? "row was" : "rows were")}");
 
-    private async Task SayAsync(ImportReader reader)
+    private async Task PrintSummaryAsync(ImportReader reader)
     {
         if (context.Json)
         {
             var line = new ImportLine(
-                _written, _kept, _leased, _refused > 0 ? _refused : null,
+                _written, _kept, _leased, _rejected > 0 ? _rejected : null,
                 reader.Formats.Count > 0 ? [.. reader.Formats.Select(NameOf)] : null, reader.HasMore ? true : null,
                 _expiring > 0 ? _expiring : null, _expired > 0 ? _expired : null);
             await context.Terminal.Out.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Default.ImportLine));
@@ -299,7 +299,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             + (_expired > 0 ? $", {_expired} had expired" : "")
             + (plan.KeepsExisting ? $", {_kept} were there already" : "")
             + (_leased > 0 ? $", {_leased} with a lease left out (--with-leased includes them)" : "")
-            + (_refused > 0 ? $", {_refused} refused" : ""));
+            + (_rejected > 0 ? $", {_rejected} refused" : ""));
     }
 
     private static string NameOf(ImportFormat format) => format.ToString().ToLowerInvariant();

@@ -25,5 +25,5 @@ internal sealed record ImportedRow(long Line, string Key, ReadOnlyMemory<byte> V
     internal bool HasFlags { get; init; }
 
     /// <summary>Why the row can't be written; null if it is valid.</summary>
-    internal string? Fault { get; init; }
+    internal string? Error { get; init; }
 }

@@ -81,19 +81,19 @@ internal sealed class JsonRecords(Stream file)
 
     private async Task FillAsync(CancellationToken cancellation)
     {
-        var held = _length - _begin;
+        var buffered = _length - _begin;
         // For a large record, double the buffered data, so that it is reparsed only a few times.
-        var least = held > FirstBuffer ? held : 1;
-        var room = Math.Max(FirstBuffer, 2 * held);
-        if (_buffer.Length < room)
+        var least = buffered > FirstBuffer ? buffered : 1;
+        var capacity = Math.Max(FirstBuffer, 2 * buffered);
+        if (_buffer.Length < capacity)
         {
-            Array.Resize(ref _buffer, room);
+            Array.Resize(ref _buffer, capacity);
         }
 
-        _buffer.AsSpan(_begin, held).CopyTo(_buffer);
+        _buffer.AsSpan(_begin, buffered).CopyTo(_buffer);
         _begin = 0;
-_length = held;
-        var count = await file.ReadAtLeastAsync(_buffer.AsMemory(held), least, throwOnEndOfStream: false, cancellation);
+_length = buffered;
+        var count = await file.ReadAtLeastAsync(_buffer.AsMemory(buffered), least, throwOnEndOfStream: false, cancellation);
         _length += count;
         _isEnd = count < least;
     }
@@ -107,28 +107,28 @@ _length = held;
             while (true)
             {
                 var before = reader;
-                if (_within.Count == 0 && !PassMark(reader))
+                if (_within.Count == 0 && !SkipByteOrderMarks(reader))
                 {
-                    Keep(reader);
+                    SavePosition(reader);
                     return null;
                 }
 
                 if (!reader.Read())
                 {
-                    Keep(reader);
+                    SavePosition(reader);
                     return null;
                 }
 
-                var (isWhole, record) = IsAmongRows ? TakeRow(ref reader) : (TakeMember(ref reader), null);
-                if (!isWhole)
+                var (isComplete, record) = IsAmongRows ? TakeRow(ref reader) : (TakeMember(ref reader), null);
+                if (!isComplete)
                 {
-                    Keep(before);
+                    SavePosition(before);
                     return null;
                 }
 
                 if (record is not null)
                 {
-                    Keep(reader);
+                    SavePosition(reader);
                     return record;
                 }
             }
@@ -138,13 +138,13 @@ _length = held;
             var hint = malformed is { LineNumber: 0, BytePositionInLine: <= 1 }
                 ? """. Rows are read from JSON, as {"key":"a","value":"1"}: convert CSV, YAML and the like first"""
                 : "";
-            throw new InvalidDataException(JsonFault.Of(malformed) + hint, malformed);
+            throw new InvalidDataException(JsonErrorText.Of(malformed) + hint, malformed);
         }
     }
 
     /// <summary>Blanks the byte-order marks between values, which concatenated files have.</summary>
     /// <returns>False if more data is needed.</returns>
-    private bool PassMark(in Utf8JsonReader reader)
+    private bool SkipByteOrderMarks(in Utf8JsonReader reader)
     {
         var rest = _buffer.AsSpan(_begin, _length - _begin)[(int)reader.BytesConsumed..];
         while ((rest = rest.TrimStart(" \t\r\n"u8)).StartsWith("\uFEFF"u8))
@@ -168,14 +168,14 @@ _length = held;
                 _ = _within.Pop();
                 return (true, null);
             case JsonTokenType.StartObject:
-                var isAnswer = IsAnswer(reader);
-                if (isAnswer is true)
+                var isResponse = IsResponse(reader);
+                if (isResponse is true)
                 {
                     _within.Push(Within.Answer);
                     return (true, null);
                 }
 
-                return isAnswer is null ? (false, null) : TakeObject(ref reader);
+                return isResponse is null ? (false, null) : TakeObject(ref reader);
             default:
                 throw new InvalidDataException(
                     $"line {LineOf(reader)} has {Named(reader.TokenType)} where a row is expected, which is a JSON object with a key and a value");
@@ -194,7 +194,7 @@ var line = LineOf(reader);
         var bytes = _buffer.AsSpan(_begin + begin, (int)reader.BytesConsumed - begin);
         if (!Utf8.IsValid(bytes))
         {
-            throw new InvalidDataException(TextFault.NotUtf8(bytes, line));
+            throw new InvalidDataException(TextErrors.NotUtf8(bytes, line));
         }
 
         var place = !_within.TryPeek(out var within) ? RecordPlace.File
@@ -233,7 +233,7 @@ var isNode = reader.ValueTextEquals("items"u8);
     }
 
     /// <summary>Whether an object contains rows rather than being one; null if more data is needed.</summary>
-    private static bool? IsAnswer(Utf8JsonReader reader)
+    private static bool? IsResponse(Utf8JsonReader reader)
     {
         while (reader.Read())
         {
@@ -259,7 +259,7 @@ var isNode = reader.ValueTextEquals("items"u8);
     private long LineOf(in Utf8JsonReader reader) => _line + _buffer.AsSpan(_begin, (int)reader.TokenStartIndex).Count((byte)'\n');
 
     /// <summary>Saves the reader's position for the next call.</summary>
-    private void Keep(in Utf8JsonReader reader)
+    private void SavePosition(in Utf8JsonReader reader)
     {
         var consumed = (int)reader.BytesConsumed;
         _line += _buffer.AsSpan(_begin, consumed).Count((byte)'\n');

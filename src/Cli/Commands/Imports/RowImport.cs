@@ -32,8 +32,8 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
         {
             return await SendAsync(key, row, options, isStopped);
         }
-        catch (RaftClusterException refused)
-            when (row.IsListed && refused is { Code: "too-large" or "absent", Outcome: Outcome.NotApplied })
+        catch (RaftClusterException rejected)
+            when (row.IsListed && rejected is { Code: "too-large" or "absent", Outcome: Outcome.NotApplied })
         {
             try
             {
@@ -41,7 +41,7 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
             }
             catch (RaftClusterException older) when (older.Problem is { Code: "malformed", Field: "import" })
             {
-                throw refused;
+                throw rejected;
             }
         }
     }

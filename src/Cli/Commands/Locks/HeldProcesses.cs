@@ -17,10 +17,10 @@ internal sealed class HeldProcesses(int command, string mark)
     /// </summary>
     internal const string Variable = "RAFT_HOLD";
 
-    private static readonly TimeSpan _look = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(20);
 
     private readonly byte[] _mark = Encoding.UTF8.GetBytes($"{Variable}={mark}\0");
-    private readonly HashSet<Entry> _told = [];
+    private readonly HashSet<Entry> _signalled = [];
 
     /// <summary>A process. Its start time distinguishes it from a later one with the same id.</summary>
     private readonly record struct Entry(int Id, long Started);
@@ -28,36 +28,36 @@ internal sealed class HeldProcesses(int command, string mark)
     /// <summary>Sends a signal to all of them, parents first: a shell must not go on to its next line when its child is gone.</summary>
     internal void Signal(int signal)
     {
-        var told = new HashSet<Entry>();
+        var signalled = new HashSet<Entry>();
         // Repeat, to catch processes that were started while the others were being signalled.
         for (var added = true; added;)
         {
             added = false;
-            foreach (var entry in Find().Where(told.Add))
+            foreach (var entry in Find().Where(signalled.Add))
             {
                 Posix.Send(entry.Id, signal);
                 added = true;
             }
         }
 
-        _told.UnionWith(told);
+        _signalled.UnionWith(signalled);
     }
 
     /// <summary>Sends a signal to the command only, which decides what it means.</summary>
     internal void SignalCommand(int signal) => Posix.Send(command, signal);
 
     /// <summary>Waits for the signalled processes to exit, and kills those that outlast the grace period.</summary>
-    internal async Task EndAsync(TimeSpan grace, TimeProvider time)
+    internal async Task WaitOrKillAsync(TimeSpan grace, TimeProvider time)
     {
         using var over = new CancellationTokenSource();
         var ended = Task.Delay(grace, time, over.Token);
-        while (_told.Any(IsAlive) && !ended.IsCompleted)
+        while (_signalled.Any(IsAlive) && !ended.IsCompleted)
         {
-            _ = await Task.WhenAny(ended, Task.Delay(_look, CancellationToken.None));
+            _ = await Task.WhenAny(ended, Task.Delay(_pollInterval, CancellationToken.None));
         }
 
         await over.CancelAsync();
-        if (_told.Any(IsAlive))
+        if (_signalled.Any(IsAlive))
         {
             Signal(Posix.SIGKILL);
         }
@@ -67,7 +67,7 @@ internal sealed class HeldProcesses(int command, string mark)
     internal Task StopAsync(TimeSpan grace, TimeProvider time)
     {
         Signal(Posix.SIGTERM);
-        return EndAsync(grace, time);
+        return WaitOrKillAsync(grace, time);
     }
 
     /// <summary>Whether a process is running. A zombie is not.</summary>
@@ -78,13 +78,13 @@ internal sealed class HeldProcesses(int command, string mark)
     private List<Entry> Find()
     {
         var others = All();
-        var found = others.Where(look => look.Entry.Id == command).ToList();
+        var found = others.Where(info => info.Entry.Id == command).ToList();
         for (var at = 0; at < found.Count; at++)
         {
-            found.AddRange(others.Where(look => look.Parent == found[at].Entry.Id));
+            found.AddRange(others.Where(info => info.Parent == found[at].Entry.Id));
         }
 
-        return [.. found.Select(look => look.Entry), .. others.Except(found).Where(look => IsMarked(look.Entry.Id)).Select(look => look.Entry)];
+        return [.. found.Select(info => info.Entry), .. others.Except(found).Where(info => IsMarked(info.Entry.Id)).Select(info => info.Entry)];
     }
 
     /// <summary>All processes but this one.</summary>
@@ -107,7 +107,7 @@ internal sealed class HeldProcesses(int command, string mark)
         return [.. list.StandardOutput.ReadToEnd().Split('\n', StringSplitOptions.RemoveEmptyEntries)
             .Select(line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))
             .Select(fields => new Look(new Entry((int)Number(fields[0]), 0), (int)Number(fields[1])))
-            .Where(look => look.Entry.Id != list.Id && look.Entry.Id != Environment.ProcessId)];
+            .Where(info => info.Entry.Id != list.Id && info.Entry.Id != Environment.ProcessId)];
     }
 
     private bool IsMarked(int process)

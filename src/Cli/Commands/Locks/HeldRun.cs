@@ -51,7 +51,7 @@ internal static class HeldRun
     /// <summary>Its exit code; null when it was stopped because the lock was lost.</summary>
     private static async Task<int?> RunWhileHeldAsync(CommandContext context, Hold hold, HoldOptionsOf options)
     {
-        using var signals = new SignalPasser(context.Terminal.Signals);
+        using var signals = new SignalForwarder(context.Terminal.Signals);
         context.Cancellation.ThrowIfCancellationRequested();
         var grace = options.Grace(context.Parsed);
         var mark = Guid.NewGuid().ToString("N");
@@ -61,16 +61,16 @@ internal static class HeldRun
         // Always wait for the command to exit. Signals are forwarded, and the command decides what they mean.
         var exited = process.WaitForExitAsync(CancellationToken.None);
         var processes = new HeldProcesses(process.Id, mark);
-        signals.PassTo(processes, exited);
-        await SayAsync(context, new HoldLine("running", hold.Fence.Lock, hold.Fence.ToString(), hold.Owner, hold.Lease, process.Id));
+        signals.ForwardTo(processes, exited);
+        await ReportAsync(context, new HoldLine("running", hold.Fence.Lock, hold.Fence.ToString(), hold.Owner, hold.Lease, process.Id));
         var lost = Task.Delay(Timeout.InfiniteTimeSpan, hold.Lost);
         if (await Task.WhenAny(exited, lost) == exited)
         {
-            await EndRestAsync(process, processes, signals.Last, grace, context.Terminal.Time);
+            await StopChildrenAsync(process, processes, signals.Last, grace, context.Terminal.Time);
             return process.ExitCode;
         }
 
-        await SayAsync(context, new HoldLine("lost", hold.Fence.Lock, hold.Fence.ToString(), hold.Owner, hold.Lease, process.Id));
+        await ReportAsync(context, new HoldLine("lost", hold.Fence.Lock, hold.Fence.ToString(), hold.Owner, hold.Lease, process.Id));
         await StopAsync(process, processes, exited, grace, context.Terminal.Time);
         return null;
     }
@@ -79,7 +79,7 @@ internal static class HeldRun
     /// Stops the children of a command that a signal killed, so that they don't run alongside the next holder's. A
     /// command that exits normally may leave processes running on purpose.
     /// </summary>
-    private static async Task EndRestAsync(Process process, HeldProcesses processes, int signal, TimeSpan grace, TimeProvider time)
+    private static async Task StopChildrenAsync(Process process, HeldProcesses processes, int signal, TimeSpan grace, TimeProvider time)
     {
         if (signal != 0 && process.ExitCode == 128 + signal)
         {
@@ -88,7 +88,7 @@ internal static class HeldRun
 
         if (signal != 0)
         {
-            await processes.EndAsync(grace, time);
+            await processes.WaitOrKillAsync(grace, time);
         }
     }
 
@@ -122,7 +122,7 @@ internal static class HeldRun
     }
 
     /// <summary>Reports an event on standard error, with --json only. Standard output belongs to the command.</summary>
-    private static Task SayAsync(CommandContext context, HoldLine line) => context.Json
+    private static Task ReportAsync(CommandContext context, HoldLine line) => context.Json
         ? context.Terminal.Error.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.HoldLine))
         : Task.CompletedTask;
 
@@ -133,6 +133,6 @@ internal static class HeldRun
         start.Environment["RAFT_FENCE"] = hold.Fence.ToString();
         start.Environment["RAFT_ENDPOINTS"] = context.Endpoints;
         start.Environment[HeldProcesses.Variable] = mark;
-        return InheritedBytes.KeptIn(start);
+        return InheritedBytes.PreserveIn(start);
     }
 }

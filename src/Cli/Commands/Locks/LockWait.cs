@@ -9,61 +9,61 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal static class LockWait
 {
-    private static readonly TimeSpan _firstLook = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan _longest = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan _firstCheck = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _maxCheckInterval = TimeSpan.FromSeconds(30);
 
     /// <summary>Runs the wait, and checks periodically that a node is reachable.</summary>
     /// <param name="context">
     /// The command. With an explicit --timeout, the wait fails once no node has been reachable for that long.
     /// </param>
     /// <param name="client">The cluster.</param>
-    /// <param name="ask">Starts the wait.</param>
-    internal static async Task<T> RunAsync<T>(CommandContext context, RaftClusterClient client, Func<CancellationToken, Task<T>> ask)
+    /// <param name="wait">Starts the wait.</param>
+    internal static async Task<T> RunAsync<T>(CommandContext context, RaftClusterClient client, Func<CancellationToken, Task<T>> wait)
     {
         var time = context.Terminal.Time;
         using var enough = CancellationTokenSource.CreateLinkedTokenSource(context.Cancellation);
-        var asked = ask(enough.Token);
+        var waiting = wait(enough.Token);
         var reached = time.GetTimestamp();
-        var isTold = false;
-        for (var pause = _firstLook; ; pause = Backoff.Next(pause, _longest))
+        var hasWarned = false;
+        for (var pause = _firstCheck; ; pause = Backoff.Next(pause, _maxCheckInterval))
         {
             using var look = new CancellationTokenSource(pause, time);
-            if (await Task.WhenAny(asked, Task.Delay(Timeout.InfiniteTimeSpan, look.Token)) == asked)
+            if (await Task.WhenAny(waiting, Task.Delay(Timeout.InfiniteTimeSpan, look.Token)) == waiting)
             {
-                return await asked;
+                return await waiting;
             }
 
-            if (await WhyAsync(context, client) is not { } why)
+            if (await UnreachableReasonAsync(context, client) is not { } why)
             {
                 reached = time.GetTimestamp();
-isTold = false;
+hasWarned = false;
                 continue;
             }
 
-            if (!isTold && !asked.IsCompleted)
+            if (!hasWarned && !waiting.IsCompleted)
             {
-                isTold = true;
+                hasWarned = true;
                 await context.Terminal.Error.WriteLineAsync($"raftctl: no node can be reached, and it is tried until one can: {why}");
             }
 
-            if (context.IsTimeoutStated && time.GetElapsedTime(reached) >= context.Timeout)
+            if (context.IsTimeoutSpecified && time.GetElapsedTime(reached) >= context.Timeout)
             {
                 await enough.CancelAsync();
-                await asked.ContinueWith(static _ => { }, TaskScheduler.Default);
+                await waiting.ContinueWith(static _ => { }, TaskScheduler.Default);
                 throw new ClusterUnavailableException($"No node could be reached: {why}.", context.Nodes[0], inner: null);
             }
         }
     }
 
     /// <summary>Why no node can be reached; null when one can.</summary>
-    private static async Task<string?> WhyAsync(CommandContext context, RaftClusterClient client)
+    private static async Task<string?> UnreachableReasonAsync(CommandContext context, RaftClusterClient client)
     {
-        var answers = await Task.WhenAll(context.Nodes.Select(async node =>
+        var responses = await Task.WhenAll(context.Nodes.Select(async node =>
         {
             try
             {
                 // Not cancellable: on an interrupt the wait ends by itself, after leaving the queue.
-                _ = await client.GetHealthAsync(node, _firstLook, CancellationToken.None);
+                _ = await client.GetHealthAsync(node, _firstCheck, CancellationToken.None);
                 return null;
             }
             catch (RaftClusterException failed)
@@ -71,6 +71,6 @@ isTold = false;
                 return $"{node.Authority}: {RootCause.Of(failed)}";
             }
         }));
-        return answers.All(answer => answer is not null) ? string.Join("; ", answers) : null;
+        return responses.All(response => response is not null) ? string.Join("; ", responses) : null;
     }
 }

@@ -13,7 +13,7 @@ namespace RaftCluster.Cli;
 internal sealed class RunningCommand(string name, string description, string form) : Command(name, description)
 {
     /// <summary>Returns an error if the other program's arguments are not after the dashes; otherwise null.</summary>
-    internal static string? FaultOf(ParseResult parsed)
+    internal static string? Validate(ParseResult parsed)
     {
         for (SymbolResult? at = parsed.CommandResult; at is not null; at = at.Parent)
         {
@@ -21,7 +21,7 @@ internal sealed class RunningCommand(string name, string description, string for
             {
                 // A subcommand has its own words, and none before its name. Otherwise the first one is the name.
                 var words = found == parsed.CommandResult ? found.Tokens.Count - 1 : found.Tokens.Count;
-                var behind = found == parsed.CommandResult ? Behind(parsed.Tokens) : 0;
+                var behind = found == parsed.CommandResult ? CountAfterDashes(parsed.Tokens) : 0;
                 return words > behind ? $"The command to run goes after '--': {running.Form}" : null;
             }
         }
@@ -33,14 +33,14 @@ internal sealed class RunningCommand(string name, string description, string for
     /// Returns a warning if the name was omitted, so that the other command's first word is used as the name. It is not
     /// an error, because scripts may rely on it.
     /// </summary>
-    internal static string? AdviceOf(ParseResult parsed) =>
-        parsed.CommandResult is { Command: RunningCommand running } found && found.Tokens.Count >= 2 && found.Tokens.Count == Behind(parsed.Tokens)
+    internal static string? WarningOf(ParseResult parsed) =>
+        parsed.CommandResult is { Command: RunningCommand running } found && found.Tokens.Count >= 2 && found.Tokens.Count == CountAfterDashes(parsed.Tokens)
             ? $"no name stands before '--', so '{found.Tokens[0].Value}' is the name, and '{found.Tokens[1].Value}' runs. Was this meant: {running.Form}"
             : null;
 
     private string Form => form;
 
-    private static int Behind(IReadOnlyList<Token> words)
+    private static int CountAfterDashes(IReadOnlyList<Token> words)
     {
         var dashes = words.TakeWhile(word => word.Type != TokenType.DoubleDash).Count();
         return Math.Max(0, words.Count - dashes - 1);

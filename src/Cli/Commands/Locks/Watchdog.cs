@@ -67,7 +67,7 @@ internal sealed class Watchdog : IDisposable
     }
 
     /// <summary>Gives the watchdog the process id of the started command.</summary>
-    internal void Watch(int command) => Tell(command.ToString(CultureInfo.InvariantCulture));
+    internal void Watch(int command) => WriteLine(command.ToString(CultureInfo.InvariantCulture));
 
     /// <summary>
     /// Disarms the watchdog after the command has exited. Processes that it left running are not stopped.
@@ -75,11 +75,11 @@ internal sealed class Watchdog : IDisposable
     public void Dispose()
     {
         // Two lines, for the first is still due if the command could not be started.
-        Tell("\n");
+        WriteLine("\n");
         _shell.Dispose();
     }
 
-    private void Tell(string line)
+    private void WriteLine(string line)
     {
         try
         {

@@ -9,7 +9,7 @@ namespace RaftCluster.Cli;
 internal sealed record MemberLook(ListedMember Listed, ClusterStatus? Status)
 {
     /// <summary>How many entries a node may lack and count as caught up.</summary>
-    private const long Reach = 1000;
+    private const long MaxLag = 1000;
 
     internal string Id => Listed.Id;
 
@@ -23,7 +23,7 @@ internal sealed record MemberLook(ListedMember Listed, ClusterStatus? Status)
         { IncompleteCopies: > 0 } => $"the others have yet to fill {Id}'s replica of the tables without a leader",
         { Leader: null } => $"{Id} knows no leader",
         { LeaderUnreachable: { } why } => $"{Id} is not ready: {why}",
-        _ when Listed.Lag is not <= Reach => $"{Id} is {Listed.Lag?.ToString(System.Globalization.CultureInfo.InvariantCulture) ?? "?"} entries behind",
+        _ when Listed.Lag is not <= MaxLag => $"{Id} is {Listed.Lag?.ToString(System.Globalization.CultureInfo.InvariantCulture) ?? "?"} entries behind",
         _ => null,
     };
 }
@@ -38,14 +38,14 @@ internal sealed record ClusterLook(ImmutableArray<MemberLook> Members, string? L
     internal static async Task<ClusterLook> TakeAsync(RaftClusterClient client, CancellationToken cancellation)
     {
         var listed = (await client.Members.ListAsync(cancellation)).Members;
-        var members = await Task.WhenAll(listed.Select(member => LookAsync(client, member, cancellation)));
+        var members = await Task.WhenAll(listed.Select(member => InspectAsync(client, member, cancellation)));
         return new ClusterLook([.. members], StatusReport.LeaderOf(members.Select(member => member.Status))?.Node);
     }
 
     internal MemberLook? Find(string id) => Members.FirstOrDefault(member => member.Id == id);
 
     /// <summary>Why a node must not be stopped now; null when it may be.</summary>
-    internal string? WhyNot(string id)
+    internal string? WhyNotRestartable(string id)
     {
         var left = Voters - (Find(id) is { IsVoter: true } ? 1 : 0);
         var needed = (Voters / 2) + 1;
@@ -67,6 +67,6 @@ return $"{drained.Id} is drained, and could not lead: 'raftctl node undrain {dra
 return Members.Select(member => member.Trouble).FirstOrDefault(trouble => trouble is not null);
     }
 
-    private static async Task<MemberLook> LookAsync(RaftClusterClient client, ListedMember member, CancellationToken cancellation) =>
-        new(member, member.Url is { } url ? (await NodeView.AskAsync(client, url, _timeLimit, cancellation)).Status : null);
+    private static async Task<MemberLook> InspectAsync(RaftClusterClient client, ListedMember member, CancellationToken cancellation) =>
+        new(member, member.Url is { } url ? (await NodeView.QueryAsync(client, url, _timeLimit, cancellation)).Status : null);
 }

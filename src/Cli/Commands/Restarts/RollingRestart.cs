@@ -18,42 +18,42 @@ internal sealed class RollingRestart(
     CommandContext context, RaftClusterClient client, string? exec, TimeSpan within, IReadOnlyList<string> skip)
 {
     /// <summary>Problems shorter than this, such as an election or a slow response, are tolerated.</summary>
-    private static readonly TimeSpan _passing = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _transientTolerance = TimeSpan.FromSeconds(10);
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(200);
 
     /// <summary>How often to try draining a node when no other leader was elected.</summary>
-    private const int MostDrains = 5;
+    private const int MaxDrains = 5;
 
     private readonly List<string> _done = [.. skip];
 
-    internal async Task<int> RunAsync(bool begins)
+    internal async Task<int> RunAsync(bool isConfirmed)
     {
-        var look = await ClusterLook.TakeAsync(client, context.Cancellation);
-        if (skip.FirstOrDefault(id => look.Find(id) is null) is { } stranger)
+        var snapshot = await ClusterLook.TakeAsync(client, context.Cancellation);
+        if (skip.FirstOrDefault(id => snapshot.Find(id) is null) is { } stranger)
         {
             return context.Fail(ExitCodes.Usage, "usage", $"--skip {stranger}: there is no member {stranger}");
         }
 
-        if (Next(look) is null)
+        if (Next(snapshot) is null)
         {
             return context.Fail(ExitCodes.Usage, "usage", "nothing to restart: all members are in --skip");
         }
 
-        if (!begins)
+        if (!isConfirmed)
         {
             // For programs standard output is JSON alone.
-            await (context.Json ? context.Terminal.Error : context.Terminal.Out).WriteLineAsync($"would restart {string.Join(", then ", Order(look))}");
+            await (context.Json ? context.Terminal.Error : context.Terminal.Out).WriteLineAsync($"would restart {string.Join(", then ", Order(snapshot))}");
             return context.Fail(ExitCodes.Usage, "not-begun", "nothing was done", "Add --yes to start.");
         }
 
         try
         {
-            while (Next(look) is { } next)
+            while (Next(snapshot) is { } next)
             {
                 await RestartAsync(next);
                 _done.Add(next);
-                look = await ClusterLook.TakeAsync(client, context.Cancellation);
+                snapshot = await ClusterLook.TakeAsync(client, context.Cancellation);
             }
         }
         catch (RestartStoppedException stopped)
@@ -61,18 +61,18 @@ internal sealed class RollingRestart(
             return context.Fail(stopped.ExitCode, "restart-stopped", stopped.Message, $"{stopped.Next}{Resumption()}");
         }
 
-        await SayAsync(new RestartLine("done"), $"done: {string.Join(", ", _done.Except(skip))}");
+        await ReportAsync(new RestartLine("done"), $"done: {string.Join(", ", _done.Except(skip))}");
         return ExitCodes.Ok;
     }
 
     /// <summary>Learners and followers first, whoever leads last.</summary>
-    private IEnumerable<string> Order(ClusterLook look) => look.Members
+    private IEnumerable<string> Order(ClusterLook snapshot) => snapshot.Members
         .Where(member => !_done.Contains(member.Id))
-        .OrderBy(member => member.Id == look.Leader ? 2 : member.IsVoter ? 1 : 0)
+        .OrderBy(member => member.Id == snapshot.Leader ? 2 : member.IsVoter ? 1 : 0)
         .ThenBy(member => member.Id, StringComparer.Ordinal)
         .Select(member => member.Id);
 
-    private string? Next(ClusterLook look) => Order(look).FirstOrDefault();
+    private string? Next(ClusterLook snapshot) => Order(snapshot).FirstOrDefault();
 
     private string Resumption() => _done.Count == 0
         ? "No node was restarted."
@@ -100,18 +100,18 @@ internal sealed class RollingRestart(
     /// <summary>Waits until the node may be stopped, and returns the cluster's state.</summary>
     private async Task<ClusterLook> CheckAsync(string id)
     {
-        var begun = context.Terminal.Time.GetTimestamp();
+        var startedAt = context.Terminal.Time.GetTimestamp();
         while (true)
         {
-            var look = await ClusterLook.TakeAsync(client, context.Cancellation);
-            if (look.WhyNot(id) is not { } why)
+            var snapshot = await ClusterLook.TakeAsync(client, context.Cancellation);
+            if (snapshot.WhyNotRestartable(id) is not { } why)
             {
-                return look;
+                return snapshot;
             }
 
-            if (IsOver(begun, _passing))
+            if (HasElapsed(startedAt, _transientTolerance))
             {
-                throw new RestartStoppedException(ExitCodes.Refused, $"{id} can't be restarted now: {why}");
+                throw new RestartStoppedException(ExitCodes.Rejected, $"{id} can't be restarted now: {why}");
             }
 
             await PauseAsync();
@@ -123,18 +123,18 @@ internal sealed class RollingRestart(
         try
         {
             var leader = await client.DrainAsync(id, drained: true, context.Cancellation);
-            await SayAsync(new RestartLine("drained", id), $"{id}: drained{(leader is null ? "" : $"; {leader.Id} leads")}");
+            await ReportAsync(new RestartLine("drained", id), $"{id}: drained{(leader is null ? "" : $"; {leader.Id} leads")}");
         }
-        catch (RaftClusterException refused) when (refused.Code == "leader-not-changed" && tries < MostDrains)
+        catch (RaftClusterException rejected) when (rejected.Code == "leader-not-changed" && tries < MaxDrains)
         {
             // Nothing has changed. A node that has only just restarted may be too slow to win the election in time.
             await PauseAsync();
             await DrainAsync(id, tries + 1);
         }
-        catch (RaftClusterException refused)
+        catch (RaftClusterException rejected)
         {
             throw new RestartStoppedException(
-                ExitCodes.Refused, $"{id} can't be drained: {refused.Message}", $"'raftctl node undrain {id}' makes sure that it is not. ");
+                ExitCodes.Rejected, $"{id} can't be drained: {rejected.Message}", $"'raftctl node undrain {id}' makes sure that it is not. ");
         }
     }
 
@@ -144,10 +144,10 @@ internal sealed class RollingRestart(
         {
             _ = await client.DrainAsync(id, drained: false, context.Cancellation);
         }
-        catch (RaftClusterException refused)
+        catch (RaftClusterException rejected)
         {
             throw new RestartStoppedException(
-                ExitCodes.Refused, $"{id} is back, and can't be undrained: {refused.Message}", $"'raftctl node undrain {id}' tries it again. ");
+                ExitCodes.Rejected, $"{id} is back, and can't be undrained: {rejected.Message}", $"'raftctl node undrain {id}' tries it again. ");
         }
     }
 
@@ -155,11 +155,11 @@ internal sealed class RollingRestart(
     {
         if (exec is null)
         {
-            await SayAsync(new RestartLine("restart", node.Id), $"{node.Id}: restart it now; waiting for it to come back");
+            await ReportAsync(new RestartLine("restart", node.Id), $"{node.Id}: restart it now; waiting for it to come back");
             return;
         }
 
-        await SayAsync(new RestartLine("restarting", node.Id), $"{node.Id}: restarting");
+        await ReportAsync(new RestartLine("restarting", node.Id), $"{node.Id}: restarting");
         var (code, said) = await RunAsync(exec
             .Replace("{node}", node.Id, StringComparison.Ordinal)
             .Replace("{host}", node.Listed.Url!.Host, StringComparison.Ordinal)
@@ -169,7 +169,7 @@ internal sealed class RollingRestart(
             throw new RestartStoppedException(
                 ExitCodes.Local,
                 $"the command that restarts {node.Id} ended with exit code {code}{(said.Length > 0 ? $": {said}" : "")}",
-                await RunsOnAsync(node)
+                await UndrainIfStillRunningAsync(node)
                     ? $"{node.Id} runs on as before, and is drained no more. "
                     : $"{node.Id} is left drained: 'raftctl node undrain {node.Id}' when it is well. ");
         }
@@ -179,7 +179,7 @@ internal sealed class RollingRestart(
     /// Undrains a node that was never stopped, as when the command names a service that does not exist.
     /// </summary>
     /// <returns>Whether the node was still running and is now undrained.</returns>
-    private async Task<bool> RunsOnAsync(MemberLook node)
+    private async Task<bool> UndrainIfStillRunningAsync(MemberLook node)
     {
         try
         {
@@ -228,21 +228,21 @@ internal sealed class RollingRestart(
 
     private async Task AwaitReturnAsync(string id, DateTimeOffset? startedBefore)
     {
-        var begun = context.Terminal.Time.GetTimestamp();
+        var startedAt = context.Terminal.Time.GetTimestamp();
         while (true)
         {
             string? trouble;
             try
             {
-                var look = await ClusterLook.TakeAsync(client, context.Cancellation);
-                var node = look.Find(id);
+                var snapshot = await ClusterLook.TakeAsync(client, context.Cancellation);
+                var node = snapshot.Find(id);
                 trouble = node is null ? $"{id} is a member no more"
                     : node.Status is { } status && status.Started == startedBefore ? $"{id} was not restarted: it runs since {startedBefore:O}"
                     : node.Trouble;
                 if (trouble is null)
                 {
-                    var took = context.Terminal.Time.GetElapsedTime(begun);
-                    await SayAsync(
+                    var took = context.Terminal.Time.GetElapsedTime(startedAt);
+                    await ReportAsync(
                         new RestartLine("back", id, node!.Status!.Version, (long)took.TotalMilliseconds),
                         $"{id}: back after {Durations.Short(took)}, version {node.Status.Version ?? "unknown"}");
                     return;
@@ -253,7 +253,7 @@ internal sealed class RollingRestart(
                 trouble = unavailable.Message;
             }
 
-            if (IsOver(begun, within))
+            if (HasElapsed(startedAt, within))
             {
                 throw new RestartStoppedException(
                     ExitCodes.Unavailable,
@@ -265,11 +265,11 @@ internal sealed class RollingRestart(
         }
     }
 
-    private bool IsOver(long begun, TimeSpan limit) => context.Terminal.Time.GetElapsedTime(begun) > limit;
+    private bool HasElapsed(long startedAt, TimeSpan limit) => context.Terminal.Time.GetElapsedTime(startedAt) > limit;
 
     private Task PauseAsync() => Task.Delay(_pause, context.Terminal.Time, context.Cancellation);
 
-    private Task SayAsync(RestartLine line, string words) => context.Terminal.Out.WriteLineAsync(
+    private Task ReportAsync(RestartLine line, string words) => context.Terminal.Out.WriteLineAsync(
         context.Json ? JsonSerializer.Serialize(line, CliJson.Readable.RestartLine) : words);
 }
 

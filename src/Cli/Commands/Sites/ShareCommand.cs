@@ -39,7 +39,7 @@ internal static class ShareCommand
             if (sites.Name is null || unknown is not null)
             {
                 return context.Fail(
-                    ExitCodes.Refused,
+                    ExitCodes.Rejected,
                     "no-site",
                     sites.Name is null ? "this cluster has no name among sites" : $"there is no site '{unknown}'",
                     "Link the clusters first: raftctl site add us http://us1:8001");
@@ -52,9 +52,9 @@ var stated = context.Parsed.GetValue(homes) ?? [];
             var risksRows = before is { Sites: null } && !context.Parsed.GetValue(addSums)
                 && await HasRowsAsync(client, table, context.Cancellation);
             var sharing = new Sharing(table, before, rule, risksRows);
-            if (RefuseSums(context, sharing) is { } refused)
+            if (RejectSums(context, sharing) is { } rejected)
             {
-                return refused;
+                return rejected;
             }
 
             var code = await ChangeAsync(context, client, table, found => found with
@@ -96,7 +96,7 @@ var stated = context.Parsed.GetValue(homes) ?? [];
             await client.Sites.UnshareAsync(table, context.Parsed.GetValue(force), context.Cancellation);
             if (RulesOf(before).Count > 0 && RulesOf(await FindAsync(client, table, context.Cancellation)).Count == 0)
             {
-                await TellLostRulesAsync(
+                await WarnLostRulesAsync(
                     terminal, table, before, "to share it with them again, PUT a definition that states them");
             }
 
@@ -141,11 +141,11 @@ var stated = context.Parsed.GetValue(homes) ?? [];
     }
 
     /// <summary>The exit code when sums might count twice; null when the table may be shared.</summary>
-    private static int? RefuseSums(CommandContext context, Sharing sharing) =>
+    private static int? RejectSums(CommandContext context, Sharing sharing) =>
         sharing is { RisksRows: true, DropsRules: false }
         && sharing.Before?.Columns?.FirstOrDefault(static column => column.Merge == ColumnMerge.Sum) is { } sum
             ? context.Fail(
-                ExitCodes.Refused,
+                ExitCodes.Rejected,
                 "table-conflict",
                 $"the column {sum.Name} is a sum: if another site has rows of {sharing.Table} too, their values add up",
                 "Drop the table at all sites but one, and share it there with --add-sums: the others copy it. "
@@ -165,7 +165,7 @@ var stated = context.Parsed.GetValue(homes) ?? [];
 
         if (sharing.DropsRules)
         {
-            await TellLostRulesAsync(terminal, table, before, "they go only with --conflicts merge");
+            await WarnLostRulesAsync(terminal, table, before, "they go only with --conflicts merge");
         }
         else if (rule == ConflictRule.Merge && RulesOf(before).Count == 0)
         {
@@ -191,7 +191,7 @@ var stated = context.Parsed.GetValue(homes) ?? [];
             .Select(static column => $"{column.Name} ({column.Merge.ToString()!.ToLowerInvariant()})"),
     ];
 
-    private static Task TellLostRulesAsync(Terminal terminal, string table, TableDefinition? before, string advice) =>
+    private static Task WarnLostRulesAsync(Terminal terminal, string table, TableDefinition? before, string advice) =>
         RulesOf(before) is { Count: > 0 } rules
             ? terminal.Error.WriteLineAsync(
                 $"raftctl: {table} has lost the merge rules of {string.Join(", ", rules)}: {advice}")

@@ -8,8 +8,8 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal static class SiteAddCommand
 {
-    private const int Looks = 40;
-    private static readonly TimeSpan _look = TimeSpan.FromMilliseconds(100);
+    private const int MaxPolls = 40;
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(100);
 
     internal static Command Create(Terminal terminal, GlobalOptions globals, Argument<string> name)
     {
@@ -44,9 +44,9 @@ var ours = new List<Uri>();
                 return OfOtherSite(failed, called).Report(terminal, context.Json);
             }
 
-            if (Refuse(context, here, there, called, theirs[0].GetLeftPart(UriPartial.Authority)) is { } refused)
+            if (Reject(context, here, there, called, theirs[0].GetLeftPart(UriPartial.Authority)) is { } rejected)
             {
-                return refused;
+                return rejected;
             }
 
             // An address that is not a member's belongs to a proxy or gateway, and the members' addresses may then be
@@ -96,35 +96,35 @@ var ours = new List<Uri>();
         return null;
     }
 
-    private static int? Refuse(CommandContext context, SiteList here, SiteList there, string called, string url) 
+    private static int? Reject(CommandContext context, SiteList here, SiteList there, string called, string url) 
 {
 if (here.Name is null)
 {
-return context.Fail(ExitCodes.Refused, "no-name", "this cluster has no name among sites", "Give it one first: raftctl site name eu");
+return context.Fail(ExitCodes.Rejected, "no-name", "this cluster has no name among sites", "Give it one first: raftctl site name eu");
 }
 
 if (there.Name is null)
 {
-return context.Fail(ExitCodes.Refused, "no-name", $"the cluster at {url} has no name among sites", $"Give it one first: raftctl --endpoints {url} site name {called}");
+return context.Fail(ExitCodes.Rejected, "no-name", $"the cluster at {url} has no name among sites", $"Give it one first: raftctl --endpoints {url} site name {called}");
 }
 
 if (there.Name == here.Name)
 {
-return context.Fail(ExitCodes.Refused, "same-name", $"this cluster and the one at {url} are both called {here.Name}", "Each site needs a name of its own: raftctl site name NAME");
+return context.Fail(ExitCodes.Rejected, "same-name", $"this cluster and the one at {url} are both called {here.Name}", "Each site needs a name of its own: raftctl site name NAME");
 }
 
 if (there.Name != called)
 {
-return context.Fail(ExitCodes.Refused, "other-name", $"the cluster at {url} is called {there.Name}, not {called}");
+return context.Fail(ExitCodes.Rejected, "other-name", $"the cluster at {url} is called {there.Name}, not {called}");
 }
 
-return RefuseNamesake(context, here, there) ?? RefuseNamesake(context, there, here);
+return RejectNamesake(context, here, there) ?? RejectNamesake(context, there, here);
 }
 
-    private static int? RefuseNamesake(CommandContext context, SiteList one, SiteList other) =>
+    private static int? RejectNamesake(CommandContext context, SiteList one, SiteList other) =>
         one.Items.Any(site => site.Name == other.Name && (site.Lineage ?? other.Lineage) != other.Lineage)
             ? context.Fail(
-                ExitCodes.Refused,
+                ExitCodes.Rejected,
                 "same-name",
                 $"{one.Name} is linked with another cluster that is called {other.Name}",
                 $"Rename the new one. If it replaces a lost one, first run at {one.Name}: raftctl site remove {other.Name}")
@@ -136,16 +136,16 @@ return RefuseNamesake(context, here, there) ?? RefuseNamesake(context, there, he
     /// <returns>Why the link still waits after some seconds; null when it works.</returns>
     private static async Task<string?> WaitAsync(CommandContext context, RaftClusterClient client, string site)
     {
-        for (var look = 0; ; look++)
+        for (var polls = 0; ; polls++)
         {
             var sites = await client.Sites.ListAsync(context.Cancellation);
             var why = sites.Items.FirstOrDefault(other => other.Name == site)?.Waits;
-            if (why is null || look == Looks)
+            if (why is null || polls == MaxPolls)
             {
                 return why is null ? null : $"{sites.Name} gets nothing from {site} yet: {why}";
             }
 
-            await Task.Delay(_look, context.Terminal.Time, context.Cancellation);
+            await Task.Delay(_pollInterval, context.Terminal.Time, context.Cancellation);
         }
     }
 }

@@ -111,7 +111,7 @@ internal static class SiteCommand
             .Select(static site =>
                 $"{site.Name} differs in {site.Comparison!.Differing} rows: raftctl site compare {site.Name}"),
         .. sites.Items.SelectMany(static site => site.Refused.Select(
-            table => $"{site.Name} does not share {table} with this site. {SiteChecks.RemedyForRefusal(site)}")),
+            table => $"{site.Name} does not share {table} with this site. {SiteChecks.RemedyForRejection(site)}")),
         .. sites.Items.SelectMany(static site => SiteCompareCommand.Skipped(site.Comparison ?? new SiteComparison())
             .Select(table => $"the last comparison with {site.Name} left out {table}")),
         .. sites.Unlinked.Select(

@@ -11,10 +11,10 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal static class SiteCompareCommand
 {
-    private static readonly TimeSpan _look = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>How long a link may be stalled, or the other site may take to start.</summary>
-    private static readonly TimeSpan _patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(20);
 
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
@@ -94,7 +94,7 @@ var there = found.There ?? new ComparedRows();
         RaftClusterClient client, string name, CancellationToken cancellation)
     {
         var round = await client.Sites.CompareAsync(name, cancellation);
-        for (var moved = Stopwatch.GetTimestamp(); ; await Task.Delay(_look, cancellation))
+        for (var moved = Stopwatch.GetTimestamp(); ; await Task.Delay(_pollInterval, cancellation))
         {
             var sites = await client.Sites.ListAsync(cancellation);
             if (sites.Items.FirstOrDefault(site => site.Name == name) is not { Comparison: { } now } site)
@@ -114,12 +114,12 @@ var there = found.There ?? new ComparedRows();
                 round = await client.Sites.CompareAsync(name, cancellation);
             }
 
-            var isUnheard = now.IsMutual && now.RoundThere < round && site is { Behind: 0, Copying: null };
-            if (site.Waits is null && !isUnheard)
+            var isNotStartedThere = now.IsMutual && now.RoundThere < round && site is { Behind: 0, Copying: null };
+            if (site.Waits is null && !isNotStartedThere)
             {
                 moved = Stopwatch.GetTimestamp();
             }
-            else if (Stopwatch.GetElapsedTime(moved) > _patience)
+            else if (Stopwatch.GetElapsedTime(moved) > _timeout)
             {
                 var why = site.Waits ?? WhyNotBegun(site.Backlog);
                 return ($"{name}: not compared yet, {why}", ExitCodes.Unavailable);

@@ -14,19 +14,19 @@ internal static class DefinitionJson
         """;
 
     /// <summary>Returns the properties that the specified definition would change, such as <c>push.url</c>.</summary>
-    internal static List<string> Differences(JsonObject stored, JsonObject stated)
+    internal static List<string> Differences(JsonObject stored, JsonObject specified)
     {
         var before = Flatten(stored);
-var after = Flatten(stated);
+var after = Flatten(specified);
         var names = before.Keys.Union(after.Keys);
         return [.. names.Where(name => before.GetValueOrDefault(name) != after.GetValueOrDefault(name))];
     }
 
     /// <summary>Returns the stored definition, overridden by the specified properties. Headers are merged.</summary>
-    internal static JsonObject Merge(JsonObject stored, JsonObject stated)
+    internal static JsonObject Merge(JsonObject stored, JsonObject specified)
     {
         var merged = stored.DeepClone().AsObject();
-        foreach (var (name, value) in stated)
+        foreach (var (name, value) in specified)
         {
             // Header names are case-insensitive.
             var known = merged.FirstOrDefault(member => member.Key.Equals(name, StringComparison.OrdinalIgnoreCase));

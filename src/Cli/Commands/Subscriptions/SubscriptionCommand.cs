@@ -106,7 +106,7 @@ internal static class SubscriptionCommand
         {
             if (context.Parsed.GetValue(from) is not { } text)
             {
-                return await SayAsync(context, await subscription.ReplayDeadLettersAsync(context.Cancellation));
+                return await PrintStatusAsync(context, await subscription.ReplayDeadLettersAsync(context.Cancellation));
             }
 
             var revision = RevisionOf(text);
@@ -133,7 +133,7 @@ internal static class SubscriptionCommand
         {
             if (context.Parsed.GetValue(discard))
             {
-                return await SayAsync(context, await subscription.DiscardDeadLettersAsync(context.Cancellation));
+                return await PrintStatusAsync(context, await subscription.DiscardDeadLettersAsync(context.Cancellation));
             }
 
             var list = new ListOutput(context, "dead letters", "id", "at", ">attempts", "change", "why");
@@ -166,10 +166,10 @@ internal static class SubscriptionCommand
     }
 
     private static async Task<int> PauseAsync(CommandContext context, SubscriptionClient subscription) =>
-        await SayAsync(context, await subscription.PauseAsync(context.Cancellation));
+        await PrintStatusAsync(context, await subscription.PauseAsync(context.Cancellation));
 
     private static async Task<int> ResumeAsync(CommandContext context, SubscriptionClient subscription) =>
-        await SayAsync(context, await subscription.ResumeAsync(context.Cancellation));
+        await PrintStatusAsync(context, await subscription.ResumeAsync(context.Cancellation));
 
     private static async Task<int> SecretAsync(CommandContext context, SubscriptionClient subscription)
     {
@@ -181,7 +181,7 @@ internal static class SubscriptionCommand
     private static async Task<int> DeleteAsync(CommandContext context, SubscriptionClient subscription) =>
         await subscription.DeleteAsync(context.Cancellation) ? ExitCodes.Ok : Missing(context, subscription);
 
-    private static async Task<int> SayAsync(CommandContext context, SubscriptionStatus status)
+    private static async Task<int> PrintStatusAsync(CommandContext context, SubscriptionStatus status)
     {
         await context.Terminal.Out.WriteLineAsync(context.Json ? status.Json : SubscriptionText.Summary(status));
         return ExitCodes.Ok;

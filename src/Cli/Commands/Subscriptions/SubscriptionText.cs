@@ -8,7 +8,7 @@ namespace RaftCluster.Cli;
 internal static class SubscriptionText
 {
     /// <summary>The maximum displayed length of a key. The JSON output has the complete key.</summary>
-    private const int LongestKey = 100;
+    private const int MaxKeyLength = 100;
 
     internal static readonly string[] Headings = ["subscription", "state", ">behind", ">lag", ">dead", "rows", "to"];
 
@@ -27,9 +27,9 @@ internal static class SubscriptionText
     {
         var change = letter.Event.Change;
         var key = RowText.Shown(change.Key);
-        if (key.Length > LongestKey)
+        if (key.Length > MaxKeyLength)
         {
-            key = $"{key[..(char.IsHighSurrogate(key[LongestKey - 1]) ? LongestKey - 1 : LongestKey)]}…";
+            key = $"{key[..(char.IsHighSurrogate(key[MaxKeyLength - 1]) ? MaxKeyLength - 1 : MaxKeyLength)]}…";
         }
 
         return

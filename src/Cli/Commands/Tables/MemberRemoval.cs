@@ -8,7 +8,7 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
 {
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(500);
 
-    private volatile Share? _share;
+    private volatile Share? _progress;
 
     /// <summary>Whether to remove the member even if it does not respond.</summary>
     internal bool IsDead { get; init; }
@@ -21,7 +21,7 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
             return await new ProgressLine(context.Terminal).WhileAsync(RemoveAsync(), Describe);
         }
         catch (RaftClusterException failed) when (failed is OutcomeUnknownException or ClusterUnavailableException
-            && _share is { WaitsFor: [_, ..] } blocked)
+            && _progress is { WaitsFor: [_, ..] } blocked)
         {
             // The leader is reachable, and the last attempt timed out waiting for these members.
             throw new RaftClusterException(
@@ -32,7 +32,7 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
                 inner: failed);
         }
         catch (RaftClusterException failed) when (failed is OutcomeUnknownException or ClusterUnavailableException
-            && _share is { } share && !context.Json)
+            && _progress is { } share && !context.Json)
         {
             // The timeout hit during an attempt, so the error does not show the earlier rejections.
             await context.Terminal.Error.WriteLineAsync(share.Held == 0
@@ -47,7 +47,7 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
     private static MemberShare? Find(TablePlacement table, string node) =>
         table.Members.FirstOrDefault(member => member.Node == node);
 
-    private string Describe() => _share switch
+    private string Describe() => _progress switch
     {
         null => $"removing {id}",
         { WaitsFor: [_, ..] nodes } => $"removing {id}: it waits for {string.Join(", ", nodes)}",
@@ -59,25 +59,25 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
     {
         while (true)
         {
-            var before = _share;
+            var before = _progress;
             var removing = IsDead
                 ? client.Members.RemoveDeadAsync(id, context.Cancellation)
                 : client.Members.RemoveAsync(id, context.Cancellation);
             while (await Task.WhenAny(removing, Task.Delay(_pause)) != removing)
             {
-                await Task.WhenAny(removing, LookAsync());
+                await Task.WhenAny(removing, PollAsync());
             }
 
             try
             {
                 return await removing;
             }
-            catch (RaftClusterException failed) when (!context.IsTimeoutStated
+            catch (RaftClusterException failed) when (!context.IsTimeoutSpecified
                 && failed is OutcomeUnknownException or ClusterUnavailableException or { Code: "change-in-progress" })
             {
                 // The client retries a rejected removal, so its last attempt may end in any of these ways.
-                await LookAsync();
-                if (_share is not { } now || now.IsStuckSince(before))
+                await PollAsync();
+                if (_progress is not { } now || now.IsStuckSince(before))
                 {
                     throw;
                 }
@@ -85,7 +85,7 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
         }
     }
 
-    private async Task LookAsync()
+    private async Task PollAsync()
     {
         try
         {
@@ -93,7 +93,7 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
             var placed = await Task.WhenAll(tables.Where(table => table.Leaderless?.Partitions is not null)
                 .Select(table => client.Tables.GetPlacementAsync(table.Name!, context.Cancellation)));
             var drained = Array.FindAll(placed, table => Find(table, id) is { Weight: 0 });
-            _share = drained.Length == 0 ? null : new Share(
+            _progress = drained.Length == 0 ? null : new Share(
                 drained.Sum(table => Find(table, id)!.Partitions),
                 Array.Exists(drained, table => table.Moving > 0 && Find(table, id)!.Partitions > 0),
                 [.. drained.SelectMany(table => table.WaitsFor ?? []).Distinct()],
@@ -102,7 +102,7 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
         catch (RaftClusterException)
         {
             // The removal's own response says what is wrong.
-            _share = null;
+            _progress = null;
         }
     }
 

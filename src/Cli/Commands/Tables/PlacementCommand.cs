@@ -35,7 +35,7 @@ internal static class PlacementCommand
             var table = context.Parsed.GetRequiredValue(name);
 var waits = context.Parsed.GetValue(wait);
             var placement = await client.Tables.GetPlacementAsync(table, context.Cancellation);
-            placement = waits ? await AwaitAsync(context, client, placement) : placement;
+            placement = waits ? await WaitUntilSettledAsync(context, client, placement) : placement;
             await ShowAsync(context, placement);
             return waits && !placement.Settled ? ExitCodes.Unavailable : ExitCodes.Ok;
         }));
@@ -80,31 +80,31 @@ var key = new Argument<string>("key") { Description = "The row's key." };
         return command;
     }
 
-    private static async Task<TablePlacement> AwaitAsync(
+    private static async Task<TablePlacement> WaitUntilSettledAsync(
         CommandContext context, RaftClusterClient client, TablePlacement placement)
     {
         var terminal = context.Terminal;
 var time = context.Terminal.Time;
         var begun = time.GetTimestamp();
-var toldAt = time.GetTimestamp();
+var reportedAt = time.GetTimestamp();
         var progress = new ProgressLine(terminal);
 var warned = new HashSet<string>();
-var most = 1;
+var max = 1;
         try
         {
             while (placement is not ({ Settled: true } or { Paused: true, Moving: 0 })
-                && !(context.IsTimeoutStated && time.GetElapsedTime(begun) > context.Timeout))
+                && !(context.IsTimeoutSpecified && time.GetElapsedTime(begun) > context.Timeout))
             {
                 var moving = placement.Moving;
 var waiting = placement.Waiting;
-                most = Math.Max(most, moving + waiting);
-                var percent = 100 * (most - moving - waiting) / most;
+                max = Math.Max(max, moving + waiting);
+                var percent = 100 * (max - moving - waiting) / max;
                 progress.Show(
                     seconds => $"{percent,3} %, {moving,4} partitions move, {waiting,4} wait, {(long)seconds} s");
-                if (time.GetElapsedTime(toldAt) > _betweenLines && !context.Json)
+                if (time.GetElapsedTime(reportedAt) > _betweenLines && !context.Json)
                 {
-                    toldAt = time.GetTimestamp();
-                    await TellAsync(terminal, progress, placement, warned);
+                    reportedAt = time.GetTimestamp();
+                    await ReportProgressAsync(terminal, progress, placement, warned);
                 }
 
                 await Task.Delay(_pause, time, context.Cancellation);
@@ -123,7 +123,7 @@ var waiting = placement.Waiting;
     /// Reports progress while waiting. A log gets a status line. A terminal already shows that, and gets each warning
     /// once.
     /// </summary>
-    private static async Task TellAsync(
+    private static async Task ReportProgressAsync(
         Terminal terminal, ProgressLine progress, TablePlacement placement, HashSet<string> warned)
     {
         if (!terminal.IsInteractive)
@@ -150,8 +150,8 @@ var waiting = placement.Waiting;
         foreach (var member in placement.Members)
         {
             list.Add([
-                member.Node, member.Zone, Numbers.Show(member.Weight), Numbers.Show(member.Partitions),
-                Numbers.Show(member.Incoming)]);
+                member.Node, member.Zone, Numbers.Format(member.Weight), Numbers.Format(member.Partitions),
+                Numbers.Format(member.Incoming)]);
         }
 
         list.End();

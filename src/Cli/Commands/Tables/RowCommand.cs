@@ -56,7 +56,7 @@ var quorum = new QuorumOptionsOf(command, writes: false);
             }
 
             await terminal.Out.WriteLineAsync(RowText.Shown(terminal, row.Text));
-            await RowText.SayExpiryAsync(terminal, row);
+            await RowText.PrintExpiryAsync(terminal, row);
             if (row.Conflicts > 0)
             {
                 await terminal.Error.WriteLineAsync(

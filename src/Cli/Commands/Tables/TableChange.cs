@@ -6,7 +6,7 @@ namespace RaftCluster.Cli;
 internal static class TableChange
 {
     /// <summary>The maximum number of attempts when other clients change the definition concurrently.</summary>
-    private const int MostTries = 20;
+    private const int MaxTries = 20;
 
     /// <summary>Reads the definition, changes it, and writes it back if it is unchanged. Otherwise retries.</summary>
     /// <param name="client">The cluster.</param>
@@ -36,7 +36,7 @@ internal static class TableChange
                 Idempotency = Idempotency.Automatic,
             };
             var result = await client.Tables.DefineAsync(table, change(found ?? new TableDefinition()), unchanged, cancellation);
-            if (result is not DefineResult.Refused || tries == MostTries)
+            if (result is not DefineResult.Refused || tries == MaxTries)
             {
                 return result;
             }

@@ -19,8 +19,8 @@ internal static class TableCommand
         Get(terminal, globals),
         TableListCommand.Create(terminal, globals),
         Drop(terminal, globals),
-        CopiesCommand.Show(terminal, globals),
-        CopiesCommand.Compare(terminal, globals),
+        ReplicasCommand.Show(terminal, globals),
+        ReplicasCommand.Compare(terminal, globals),
         PlacementCommand.Show(terminal, globals),
         PlacementCommand.Holders(terminal, globals),
         ShareCommand.Share(terminal, globals),
@@ -44,15 +44,15 @@ internal static class TableCommand
             Description = "How rows get their keys: given, or revision (the insert's revision, so that rows sort in that order).",
             HelpName = "source",
         };
-        var maxRows = Most("--max-rows", "The maximum number of rows that the table may hold; further ones are rejected. 'none' removes the limit.", "count");
-        var maxBytes = Most("--max-bytes", "The maximum number of bytes of all keys and values together, as 64MiB. 'none' removes the limit.", "size", isSize: true);
-        var leaderless = new Option<LeaderlessTerms?>("--leaderless")
+        var maxRows = LimitOption("--max-rows", "The maximum number of rows that the table may hold; further ones are rejected. 'none' removes the limit.", "count");
+        var maxBytes = LimitOption("--max-bytes", "The maximum number of bytes of all keys and values together, as 64MiB. 'none' removes the limit.", "size", isSize: true);
+        var leaderless = new Option<LeaderlessChange?>("--leaderless")
         {
             Description =
                 "Makes a table without a leader, which any node reads and writes, also while there is no leader: alone for "
                 + "majorities, or 'w=1,r=1,sloppy,ttl=30m'. 'n=3' keeps each row on three of the members.",
             HelpName = "terms",
-            CustomParser = LeaderlessTerms.Parse,
+            CustomParser = LeaderlessChange.Parse,
             Arity = ArgumentArity.ZeroOrOne,
         };
         var conflicts = new Option<ConflictRule?>("--conflicts")
@@ -109,16 +109,16 @@ internal static class TableCommand
             }
 
             var terms = context.Parsed.GetResult(leaderless) is { Implicit: false }
-                ? context.Parsed.GetValue(leaderless) ?? new LeaderlessTerms()
+                ? context.Parsed.GetValue(leaderless) ?? new LeaderlessChange()
                 : null;
-            TableDefinition Stated(TableDefinition found) => found with
+            TableDefinition ApplyOptions(TableDefinition found) => found with
             {
                 Columns = context.Parsed.GetValue(columns) is { Length: > 0 } stated
-                    ? [.. stated.Select(column => WithUnstated(column, found))]
+                    ? [.. stated.Select(column => WithExistingSettings(column, found))]
                     : found.Columns,
                 Key = context.Parsed.GetValue(key) ?? found.Key,
-                MaxRows = context.Parsed.GetValue(maxRows) is { } rows ? rows.Most : found.MaxRows,
-                MaxBytes = context.Parsed.GetValue(maxBytes) is { } bytes ? bytes.Most : found.MaxBytes,
+                MaxRows = context.Parsed.GetValue(maxRows) is { } rows ? rows.LimitOption : found.MaxRows,
+                MaxBytes = context.Parsed.GetValue(maxBytes) is { } bytes ? bytes.LimitOption : found.MaxBytes,
                 Leaderless = terms?.ApplyTo(found.Leaderless ?? new()) ?? found.Leaderless,
                 Conflicts = context.Parsed.GetValue(conflicts) ?? found.Conflicts,
             };
@@ -126,7 +126,7 @@ internal static class TableCommand
             if (write.IsForNew(context.Parsed) || options.When == Precondition.Absent)
             {
                 return await ReportAsync(
-                    context, table, await client.Tables.DefineAsync(table, Stated(new TableDefinition()), options, context.Cancellation));
+                    context, table, await client.Tables.DefineAsync(table, ApplyOptions(new TableDefinition()), options, context.Cancellation));
             }
 
             // The request depends on the current definition, so no single idempotency key identifies it.
@@ -144,7 +144,7 @@ internal static class TableCommand
             TableDefinition Change(TableDefinition found)
             {
                 kept = [.. terms?.KeptOf(found.Leaderless ?? new()) ?? []];
-                return Stated(found);
+                return ApplyOptions(found);
             }
         }));
         return command;
@@ -153,7 +153,7 @@ internal static class TableCommand
     /// <summary>
     /// Preserves what --column can't express: the column's merge rule, and properties that only newer nodes know.
     /// </summary>
-    private static Column WithUnstated(Column stated, TableDefinition found) =>
+    private static Column WithExistingSettings(Column stated, TableDefinition found) =>
         found.Columns?.FirstOrDefault(column => column.Name == stated.Name) is { } there
             ? stated with { Merge = there.Merge, OtherMembers = there.OtherMembers }
             : stated;
@@ -174,16 +174,16 @@ internal static class TableCommand
         return isReport ? Encoding.UTF8.GetBytes(definition.ToJsonString()) : json;
     }
 
-    private static Option<Limit?> Most(string name, string what, string unit, bool isSize = false) => new(name)
+    private static Option<Limit?> LimitOption(string name, string what, string unit, bool isSize = false) => new(name)
     {
         Description = what,
         HelpName = unit,
         CustomParser = result =>
         {
             var text = result.Tokens[0].Value;
-            if (isSize ? Measures.TryReadSize(text, out var most) : long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out most))
+            if (isSize ? Measures.TryReadSize(text, out var max) : long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out max))
             {
-                return new Limit(most);
+                return new Limit(max);
             }
 
             if (text != "none")
@@ -231,8 +231,8 @@ internal static class TableCommand
     private static Task<int> ReportAsync(CommandContext context, string table, DefineResult result, string why = IsThere) => result switch
     {
         DefineResult.Defined done => DefinedAsync(context, table, done),
-        DefineResult.Refused refused => RefusedAsync(
-            context, table, refused.CurrentRevision, why, result.Replayed),
+        DefineResult.Refused rejected => RejectedAsync(
+            context, table, rejected.CurrentRevision, why, result.Replayed),
         _ => throw new InvalidOperationException($"no such result: {result}"),
     };
 
@@ -240,8 +240,8 @@ internal static class TableCommand
     {
         DeleteResult.Deleted done => DoneAsync(context, new TableLine(table, "dropped", done.Revision), ExitCodes.Ok, result.Replayed),
         DeleteResult.Accepted => DoneAsync(context, new TableLine(table, "accepted"), ExitCodes.Ok, result.Replayed),
-        DeleteResult.Refused refused => RefusedAsync(
-            context, table, refused.CurrentRevision, "its definition is another", result.Replayed),
+        DeleteResult.Refused rejected => RejectedAsync(
+            context, table, rejected.CurrentRevision, "its definition is another", result.Replayed),
         _ when context.Json => DoneAsync(context, new TableLine(table, "not-found"), ExitCodes.NotFound, result.Replayed),
         _ => Task.FromResult(context.Fail(ExitCodes.NotFound, "not-found", $"there is no table '{table}'")),
     };
@@ -268,13 +268,13 @@ internal static class TableCommand
         else
         {
             var revision = line.Revision is { } at ? string.Create(CultureInfo.InvariantCulture, $", revision {at}") : " by the leader, not replicated yet";
-            await WriteReport.SayAsync(context, line.Result + revision, replayed);
+            await WriteReport.PrintAsync(context, line.Result + revision, replayed);
         }
 
         return exitCode;
     }
 
-    private static Task<int> RefusedAsync(CommandContext context, string table, long? current, string why, bool replayed) => context.Json
+    private static Task<int> RejectedAsync(CommandContext context, string table, long? current, string why, bool replayed) => context.Json
         ? DoneAsync(context, new TableLine(table, "refused", CurrentRevision: current), ExitCodes.PreconditionFailed, replayed)
         : Task.FromResult(context.Fail(
             ExitCodes.PreconditionFailed,
@@ -284,5 +284,5 @@ internal static class TableCommand
                 : $"the table '{table}' is not defined: nothing changed"));
 
     /// <summary>A limit from the command line; its value is null for "none".</summary>
-    private readonly record struct Limit(long? Most);
+    private readonly record struct Limit(long? LimitOption);
 }

@@ -28,10 +28,10 @@ internal static class TableListCommand
                 }
 
                 var rows = table.Rows?.ToString("N0", CultureInfo.InvariantCulture) ?? "-";
-                var size = table.Bytes is { } bytes ? Bytes.Show(bytes) : "-";
+                var size = table.Bytes is { } bytes ? Bytes.Format(bytes) : "-";
                 list.Add(
                     [table.Name ?? "", KindOf(table), rows, size, ColumnText.Of(table)],
-                    string.Join('\t', table.Name, Numbers.Show(table.Revision), ColumnText.Of(table)));
+                    string.Join('\t', table.Name, Numbers.Format(table.Revision), ColumnText.Of(table)));
             }
 
             list.End();

@@ -19,14 +19,14 @@ internal sealed class DiskException : IOException
         IsFull = OperatingSystem.IsWindows()
             ? error is WindowsDiskFull or WindowsHandleDiskFull
             : error == OutOfSpace || error == (OperatingSystem.IsLinux() ? LinuxQuota : AppleQuota);
-        LacksFiles = !OperatingSystem.IsWindows() && error is (FilesOfSystem or FilesOfProcess);
+        IsOutOfFileHandles = !OperatingSystem.IsWindows() && error is (FilesOfSystem or FilesOfProcess);
     }
 
     /// <summary>Whether the disk is full, rather than broken.</summary>
     public bool IsFull { get; }
 
     /// <summary>Whether the limit of open files was reached. The disk itself is healthy.</summary>
-    public bool LacksFiles { get; }
+    public bool IsOutOfFileHandles { get; }
 
     /// <summary>From an error number of the C library.</summary>
     public static DiskException FromErrno(string operation, string path, long? offset, int error)

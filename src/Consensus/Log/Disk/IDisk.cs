@@ -32,7 +32,7 @@ internal interface IDisk
     void CreateFolder(string folder);
 
     /// <summary>Opens a file. A new one is durable only after <see cref="SyncFolder"/>.</summary>
-    IDiskFile Open(string path, DiskOpen how);
+    IDiskFile Open(string path, DiskOpen openMode);
 
     /// <summary>Renames a closed file, replacing what has the new name. Durable only after <see cref="SyncFolder"/>.</summary>
     void Rename(string from, string to);

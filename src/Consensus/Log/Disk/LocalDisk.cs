@@ -46,10 +46,10 @@ internal sealed class LocalDisk : IDisk
         }
     }
 
-    public IDiskFile Open(string path, DiskOpen how)
+    public IDiskFile Open(string path, DiskOpen openMode)
     {
-        var mode = how == DiskOpen.Create ? FileMode.OpenOrCreate : FileMode.Open;
-        var access = how == DiskOpen.Read ? FileAccess.Read : FileAccess.ReadWrite;
+        var mode = openMode == DiskOpen.Create ? FileMode.OpenOrCreate : FileMode.Open;
+        var access = openMode == DiskOpen.Read ? FileAccess.Read : FileAccess.ReadWrite;
         // Share everything and take no lock. The node's lock file ensures one process per folder, and tools may read
         // meanwhile.
         const FileShare sharing = FileShare.ReadWrite | FileShare.Delete;

@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Consensus.Log.Disk;
 /// <summary>Files that are read and written as a whole.</summary>
 internal static class SmallFile
 {
-    private const string Aside = ".new";
+    private const string TemporarySuffix = ".new";
 
     /// <summary>
     /// Replaces a file atomically and durably: after a crash at any moment, it has the complete old or new content.
@@ -14,14 +14,14 @@ internal static class SmallFile
     /// <exception cref="DiskException">The disk failed. The file may have either content.</exception>
     public static void Replace(IDisk disk, string path, ReadOnlySpan<byte> content)
     {
-        using (var file = disk.Open(path + Aside, DiskOpen.Create))
+        using (var file = disk.Open(path + TemporarySuffix, DiskOpen.Create))
         {
             file.SetLength(content.Length);
             file.Write(0, content);
             file.Sync();
         }
 
-        disk.Rename(path + Aside, path);
+        disk.Rename(path + TemporarySuffix, path);
         disk.SyncFolder(Path.GetDirectoryName(path)!);
     }
 

@@ -25,9 +25,9 @@ internal sealed class Authenticator(
     private const int MaximumCached = 20_000;
 
     /// <summary>The name shared by all tokens from the administrators' file. No other token may have it.</summary>
-    public const string NameOfFile = "admin-token-file";
+    public const string FileTokenName = "admin-token-file";
 
-    private static readonly Caller _admin = new(NameOfFile, Right.Admin, []);
+    private static readonly Caller _admin = new(FileTokenName, Right.Admin, []);
 
     private static readonly Problem _unknown =
         new(ProblemCode.Unauthenticated, "the token is not known: it was revoked, or never made", "Authorization");
@@ -36,55 +36,55 @@ internal sealed class Authenticator(
     /// The error for a request that was admitted, but whose token has since been revoked, has expired or has lost
     /// rights.
     /// </summary>
-    public static Problem Over { get; } = new(
+    public static Problem NoLongerAuthorized { get; } = new(
         ProblemCode.Unauthenticated,
         "the token is not known any more, has ended, or is for less than this",
         "Authorization");
 
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
 
-    private readonly ConcurrentDictionary<string, Known> _read = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, Known> _cache = new(StringComparer.Ordinal);
 
     /// <summary>
     /// Identifies the caller from the local rows, without waiting. Returns null if the credentials are unknown or
     /// expired.
     /// </summary>
-    public Caller? Find(in Credentials shown)
+    public Caller? Find(in Credentials credentials)
     {
-        if (shown.Name is not { } name)
+        if (credentials.Name is not { } name)
         {
-            return Find(shown.Authorization);
+            return Find(credentials.Authorization);
         }
 
-        return TokenName.IsValid(name) && Read(name) is var (row, caller) && !HasEnded(row) ? caller : null;
+        return TokenName.IsValid(name) && Read(name) is var (row, caller) && !HasExpired(row) ? caller : null;
     }
 
     /// <summary>
     /// Identifies the caller after this node has applied everything that was written before the request arrived.
     /// </summary>
     /// <returns>The caller, or the reason why there is none.</returns>
-    public async ValueTask<(Caller? Caller, Problem? Problem)> FindNewestAsync(Credentials shown)
+    public async ValueTask<(Caller? Caller, Problem? Problem)> FindNewestAsync(Credentials credentials)
     {
-        if (shown.Name is not { } name)
+        if (credentials.Name is not { } name)
         {
-            return shown.Doubt is { } doubt
+            return credentials.CertificateError is { } doubt
                 ? (null, new Problem(ProblemCode.Unauthenticated, $"a token is needed, or a certificate that maps to one: {doubt}", "Authorization"))
-                : await FindNewestAsync(shown.Authorization);
+                : await FindNewestAsync(credentials.Authorization);
         }
 
-        if (await ConfirmAsync() is { } late)
+        if (await CatchUpAsync() is { } notCaughtUp)
 {
-return (null, late);
+return (null, notCaughtUp);
 }
 
-if (Find(shown) is { } caller)
+if (Find(credentials) is { } caller)
 {
 return (caller, null);
 }
 
-if (Read(name) is var (row, _) && HasEnded(row))
+if (Read(name) is var (row, _) && HasExpired(row))
 {
-return (null, Ended(row));
+return (null, Expired(row));
 }
 
 return (null, new Problem(
@@ -131,9 +131,9 @@ return null;
             return (null, _unknown);
         }
 
-        if (await ConfirmAsync() is { } late)
+        if (await CatchUpAsync() is { } notCaughtUp)
         {
-            return (null, late);
+            return (null, notCaughtUp);
         }
 
         if (Find(authorization) is { } caller)
@@ -142,25 +142,25 @@ return null;
         }
 
         // Only a client that has the secret is told that the token has expired.
-        return Read(name) is var (row, _) && HasEnded(row) && row.Has(token.AsSpan(name.Length + 1))
-            ? (null, Ended(row))
+        return Read(name) is var (row, _) && HasExpired(row) && row.MatchesSecret(token.AsSpan(name.Length + 1))
+            ? (null, Expired(row))
             : (null, _unknown);
     }
 
     /// <summary>Whether a token has expired.</summary>
-    public bool HasEnded(TokenRow row) => row.Expires is { } end && cluster.Clock.GetUtcNow() >= end;
+    public bool HasExpired(TokenRow row) => row.Expires is { } end && cluster.Clock.GetUtcNow() >= end;
 
-    private static Problem Ended(TokenRow row) => new(
+    private static Problem Expired(TokenRow row) => new(
         ProblemCode.Unauthenticated,
         string.Create(CultureInfo.InvariantCulture, $"the token expired at {row.Expires!.Value.UtcDateTime:s}Z"),
         "Authorization");
 
     /// <summary>Waits until this node has every token that was created before this call.</summary>
     /// <returns>An error if no leader confirms that in time; otherwise null.</returns>
-    private async ValueTask<Problem?> ConfirmAsync()
+    private async ValueTask<Problem?> CatchUpAsync()
     {
         using var expiry = new CancellationTokenSource(_timeLimit, time);
-        return await gate.ConfirmAsync(expiry.Token) == Passage.Open ? null : new Problem(
+        return await gate.ConfirmAsync(expiry.Token) == ReadGateResult.Open ? null : new Problem(
             ProblemCode.NotCaughtUp, "this node does not know the token, and can't learn now whether it is new: no leader responds in time", "Authorization")
         {
             Retryable = true,
@@ -172,7 +172,7 @@ return null;
         token.LastIndexOf('.') is var dot and > 0 && token[..dot].ToString() is var name && TokenName.IsValid(name) ? name : null;
 
     private Caller? Find(string name, ReadOnlySpan<char> secret) =>
-        Read(name) is var (row, caller) && row.Has(secret) && !HasEnded(row) ? caller : null;
+        Read(name) is var (row, caller) && row.MatchesSecret(secret) && !HasExpired(row) ? caller : null;
 
     private (TokenRow Row, Caller Caller)? Read(string name)
     {
@@ -182,15 +182,15 @@ return null;
             return null;
         }
 
-        if (!_read.TryGetValue(name, out var known) || known.Revision != row.Revision || !known.HasRolesOf(rows))
+        if (!_cache.TryGetValue(name, out var known) || known.Revision != row.Revision || !known.RolesAreCurrent(rows))
         {
-            if (known is null && _read.Count >= MaximumCached)
+            if (known is null && _cache.Count >= MaximumCached)
             {
                 // Otherwise the cache would retain every token that ever existed.
-                _read.Clear();
+                _cache.Clear();
             }
 
-            _read[name] = known = Known.Of(name, row, rows);
+            _cache[name] = known = Known.Of(name, row, rows);
         }
 
         return (known.Row, known.Caller);
@@ -204,7 +204,7 @@ return null;
             var token = TokenRow.Read(stored.Value);
 
             // A stored token may have the reserved name, because earlier versions allowed that.
-            var caller = new Caller(name == NameOfFile ? $"{SystemTables.Tokens}/{name}" : name, token.Right, token.On)
+            var caller = new Caller(name == FileTokenName ? $"{SystemTables.Tokens}/{name}" : name, token.Right, token.On)
             {
                 Expires = token.Expires,
             };
@@ -218,7 +218,7 @@ return null;
             return new Known(stored.Revision, token, [.. roles.Select(static role => role?.Revision ?? 0)], caller);
         }
 
-        public bool HasRolesOf(IRowReader rows)
+        public bool RolesAreCurrent(IRowReader rows)
         {
             for (var at = 0; at < RoleRevisions.Length; at++)
             {

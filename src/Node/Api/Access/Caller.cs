@@ -32,7 +32,7 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
     public bool IsLimited { get; private init; } = !On.IsEmpty;
 
     /// <summary>The caller with only the token's rights, without its roles; null when no role adds to them.</summary>
-    public Caller? Own { get; init; }
+    public Caller? WithoutRoles { get; init; }
 
     /// <summary>
     /// The caller with the rows that its roles let it read. <see cref="On"/> has only the rows that it may both read
@@ -46,7 +46,7 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
     public Caller? Writer { get; init; }
 
     /// <summary>Whether any of its rights is limited to some rows.</summary>
-    public bool HasLimits => IsLimited || Own is not null;
+    public bool HasLimits => IsLimited || WithoutRoles is not null;
 
     /// <summary>
     /// The same caller with a right that is limited to the given scopes. With no scopes it has access to no rows.
@@ -79,7 +79,7 @@ return new Problem(ProblemCode.Forbidden, $"the token '{Name}' may {Rights.Text(
     /// <summary>
     /// Requires that a token which this caller creates or extends expires no later than the caller's own.
     /// </summary>
-    public Problem? RequireNoLonger(TokenRow token) => Expires is not { } end || token.Expires <= end
+    public Problem? RequireNoLaterExpiry(TokenRow token) => Expires is not { } end || token.Expires <= end
         ? null
         : new Problem(
             ProblemCode.Forbidden,
@@ -89,10 +89,10 @@ return new Problem(ProblemCode.Forbidden, $"the token '{Name}' may {Rights.Text(
             "expires");
 
     /// <summary>Requires access to a range of keys.</summary>
-    public Problem? Require(string table, KeyRange keys) => IsFor(table, keys) ? null : BeyondRows(table);
+    public Problem? Require(string table, KeyRange keys) => Covers(table, keys) ? null : RowsOutOfScope(table);
 
     /// <summary>Requires access to a row.</summary>
-    public Problem? Require(string table, ReadOnlyMemory<byte> key) => IsFor(table, key) ? null : BeyondRows(table);
+    public Problem? Require(string table, ReadOnlyMemory<byte> key) => Covers(table, key) ? null : RowsOutOfScope(table);
 
     /// <summary>Requires the right to read or write the keys that a request touches.</summary>
     public Problem? Require(TouchedKeys keys)
@@ -105,10 +105,10 @@ return new Problem(ProblemCode.Forbidden, $"the token '{Name}' may {Rights.Text(
     }
 
     /// <summary>Whether it has access to every row of a scope.</summary>
-    public bool IsFor(Scope other) => !IsLimited || On.Any(scope => scope.Covers(other));
+    public bool Covers(Scope other) => !IsLimited || On.Any(scope => scope.Covers(other));
 
     /// <summary>Whether it has access to a row.</summary>
-    public bool IsFor(string table, ReadOnlyMemory<byte> key)
+    public bool Covers(string table, ReadOnlyMemory<byte> key)
     {
         // Each put and get comes here, and a lambda would allocate.
         foreach (var scope in On)
@@ -119,7 +119,7 @@ return new Problem(ProblemCode.Forbidden, $"the token '{Name}' may {Rights.Text(
             }
         }
 
-        return IsForAll(table);
+        return CoversWholeTable(table);
     }
 
     /// <summary>
@@ -129,36 +129,36 @@ return new Problem(ProblemCode.Forbidden, $"the token '{Name}' may {Rights.Text(
     /// </summary>
     /// <param name="key">The request's idempotency key.</param>
     /// <returns>Null for a caller that may not write, and so has no outcomes to store.</returns>
-    public string? NameOutcome(string key)
+    public string? OutcomeKeyFor(string key)
     {
         if (Right < Right.Write)
         {
             return null;
         }
 
-        var own = Own ?? this;
-        var space = OutcomeOwner ?? (own.Right < Right.Write ? $"\n{Name}" : string.Join('\n', own.On));
-        return space.Length == 0
+        var own = WithoutRoles ?? this;
+        var keyNamespace = OutcomeOwner ?? (own.Right < Right.Write ? $"\n{Name}" : string.Join('\n', own.On));
+        return keyNamespace.Length == 0
             ? key
-            : Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes($"{space}\n\n{key}")));
+            : Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes($"{keyNamespace}\n\n{key}")));
     }
 
     /// <summary>
     /// Whether it has access to a whole table without a scope that names it. Only administrators have that for the
     /// table of tokens, because passwords could be guessed from its hashes.
     /// </summary>
-    public bool IsForAll(string table) => !IsLimited && (Right == Right.Admin || table != SystemTables.Tokens);
+    public bool CoversWholeTable(string table) => !IsLimited && (Right == Right.Admin || table != SystemTables.Tokens);
 
-    private bool IsFor(string table, KeyRange keys) => IsForAll(table) || On.Any(scope => scope.Covers(table, keys));
+    private bool Covers(string table, KeyRange keys) => CoversWholeTable(table) || On.Any(scope => scope.Covers(table, keys));
 
-    private Problem BeyondRows(string table) => IsLimited
-        ? Beyond($"these rows of {table}")
+    private Problem RowsOutOfScope(string table) => IsLimited
+        ? OutOfScope($"these rows of {table}")
         : new(ProblemCode.Forbidden, $"{table} has hashes of passwords: it needs admin, or a token with --on {table}");
 
     /// <summary>The error for a request that is outside the token's scopes.</summary>
     /// <param name="what">What the request is about, for the message.</param>
-    public Problem Beyond(string what) =>
-        new(ProblemCode.Forbidden, $"the token '{Name}' is for {ShowScopes()}, and not for {what}");
+    public Problem OutOfScope(string what) =>
+        new(ProblemCode.Forbidden, $"the token '{Name}' is for {FormatScopes()}, and not for {what}");
 
-    private string ShowScopes() => On.IsEmpty ? "no rows" : string.Join(", ", On);
+    private string FormatScopes() => On.IsEmpty ? "no rows" : string.Join(", ", On);
 }

@@ -28,7 +28,7 @@ internal sealed class LeaseScopes
 {
     private const int RowsCheckedAtOnce = 1000;
     private const int MaximumVerdicts = 1000;
-    private const string MakerPrefix = $"{SystemTables.Tokens}/";
+    private const string CreatorPrefix = $"{SystemTables.Tokens}/";
     private static readonly TimeSpan _verdictLifetime = TimeSpan.FromSeconds(2);
 
     private readonly Lock _gate = new();
@@ -38,10 +38,10 @@ internal sealed class LeaseScopes
     /// What a new lease records about its creator: the scopes, or the name if the creator has roles, because roles can
     /// change.
     /// </summary>
-    public static ImmutableArray<string> OfMaker(RequestContext request) => request.Caller switch
+    public static ImmutableArray<string> DescribeCreator(RequestContext request) => request.Caller switch
     {
-        { IsLimited: true, Own: null } limited => [.. limited.On.Select(scope => scope.ToString())],
-        { Own: not null } user when RecordsUsers(request.Node) => [MakerPrefix + user.Name],
+        { IsLimited: true, WithoutRoles: null } limited => [.. limited.On.Select(scope => scope.ToString())],
+        { WithoutRoles: not null } user when RecordsUsers(request.Node) => [CreatorPrefix + user.Name],
         _ => [],
     };
 
@@ -57,30 +57,30 @@ internal sealed class LeaseScopes
         }
 
         var record = LeaseRecord.Read(row.Value.Span);
-        var maker = record.On;
-        var isOwn = maker is [var only] && only == MakerPrefix + caller.Name;
-        if (!maker.IsEmpty && !IsUser(maker))
+        var creator = record.On;
+        var isCreator = creator is [var only] && only == CreatorPrefix + caller.Name;
+        if (!creator.IsEmpty && !IsUser(creator))
         {
-            isOwn = maker.All(text => Scope.Read(text, out var scope) is null && caller.IsFor(scope));
-            if (!isOwn)
+            isCreator = creator.All(text => Scope.Read(text, out var scope) is null && caller.Covers(scope));
+            if (!isCreator)
             {
                 return false;
             }
         }
 
-        if (use == LeaseUse.End && !isOwn && !MayEndAsInEtcd(node, caller, rows, lease, record))
+        if (use == LeaseUse.End && !isCreator && !MayEndAsInEtcd(node, caller, rows, lease, record))
         {
             return false;
         }
 
-        return (isOwn && use == LeaseUse.Attach) || CoversRows(node.Time, caller, rows, lease, use);
+        return (isCreator && use == LeaseUse.Attach) || CoversRows(node.Time, caller, rows, lease, use);
     }
 
     // Earlier versions would read the name as a scope that the user lacks.
     private static bool RecordsUsers(NodeServices node) => node.Consensus.StateVersion >= EntryFormats.OfLeaseMakers;
 
-    private static bool IsUser(ImmutableArray<string> maker) =>
-        maker is [var only] && only.StartsWith(MakerPrefix, StringComparison.Ordinal);
+    private static bool IsUser(ImmutableArray<string> creator) =>
+        creator is [var only] && only.StartsWith(CreatorPrefix, StringComparison.Ordinal);
 
     /// <summary>
     /// A user with roles may end another user's lease if that has keys. The user could attach a key itself, so this
@@ -89,7 +89,7 @@ internal sealed class LeaseScopes
     /// </summary>
     private static bool MayEndAsInEtcd(NodeServices node, Caller caller, IRowReader rows, long id, LeaseRecord lease)
     {
-        if (caller.Own is null)
+        if (caller.WithoutRoles is null)
         {
             return false;
         }
@@ -103,7 +103,7 @@ internal sealed class LeaseScopes
         var count = 0;
         foreach (var row in rows.RowsOfLease(lease))
         {
-            if (!caller.IsFor(row.Table, row.Key))
+            if (!caller.Covers(row.Table, row.Key))
             {
                 return false;
             }
@@ -139,7 +139,7 @@ internal sealed class LeaseScopes
                 _verdicts.Clear();
             }
 
-            var covers = rows.RowsOfLease(lease).All(row => caller.IsFor(row.Table, row.Key));
+            var covers = rows.RowsOfLease(lease).All(row => caller.Covers(row.Table, row.Key));
             _verdicts[key] = (covers, time.GetTimestamp());
             return covers;
         }

@@ -33,22 +33,22 @@ internal sealed class Passwords
     private static readonly TimeSpan _maximumWait = TimeSpan.FromSeconds(30);
 
     // One hash at a time, so that logins take one processor at most.
-    private readonly FairQueue<string> _turns = new(capacity: 1);
+    private readonly FairQueue<string> _hashQueue = new(capacity: 1);
     private readonly Lock _gate = new();
     private readonly Dictionary<string, List<Attempt>> _attempts = new(StringComparer.Ordinal);
-    private readonly ConcurrentDictionary<string, (byte[] Digest, string Secret)> _right = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, (byte[] Digest, string Secret)> _verified = new(StringComparer.Ordinal);
 
     /// <summary>
     /// Whether a password can be the secret itself: it is long enough, and is valid as the SECRET of NAME.SECRET in a
     /// header.
     /// </summary>
     public static bool IsSecret(string password) =>
-        password.Length >= AdminTokens.ShortestLength
+        password.Length >= AdminTokens.MinLength
         && !password.AsSpan().ContainsAnyExceptInRange('!', '~')
         && !password.Contains('.', StringComparison.Ordinal);
 
     /// <summary>Computes the hash and the salt to store for a new password.</summary>
-    public async ValueTask<(byte[] Hash, PasswordSalt? Salt)> KeepAsync(
+    public async ValueTask<(byte[] Hash, PasswordSalt? Salt)> HashAsync(
         string password, CancellationToken cancellation)
     {
         if (IsSecret(password))
@@ -71,21 +71,21 @@ internal sealed class Passwords
     /// The token's secret, or null for a wrong password. <c>IsBusy</c> means that too many attempts are waiting, and
     /// nothing was checked.
     /// </returns>
-    public async ValueTask<(string? Secret, bool IsBusy)> OpenAsync(
+    public async ValueTask<(string? Secret, bool IsBusy)> VerifyAsync(
         string name, TokenRow token, string password, string address, CancellationToken cancellation)
     {
         var salt = token.Password!;
         var digest = TokenRow.HashOf(salt.Salt + password);
-        var secret = _right.TryGetValue(name, out var known)
+        var secret = _verified.TryGetValue(name, out var known)
             && CryptographicOperations.FixedTimeEquals(known.Digest, digest)
             ? known.Secret
             : await JoinAsync(name, new Attempt(digest, address), password, salt).WaitAsync(cancellation);
-        if (secret is null || !token.Has(secret))
+        if (secret is null || !token.MatchesSecret(secret))
         {
             return (null, IsBusy: secret is null);
         }
 
-        _right[name] = (digest, secret);
+        _verified[name] = (digest, secret);
         return (secret, IsBusy: false);
     }
 
@@ -114,17 +114,17 @@ internal sealed class Passwords
         }
 
         BackgroundTasks.StartJob(
-            "password check", () => CheckAsync(name, attempt, password, salt), () => End(name, attempt, null));
+            "password check", () => CheckAsync(name, attempt, password, salt), () => Complete(name, attempt, null));
         return attempt.Task;
     }
 
     private async Task CheckAsync(string name, Attempt attempt, string password, PasswordSalt salt)
     {
         using var timeout = new CancellationTokenSource(_maximumWait);
-        End(name, attempt, await DeriveAsync(name, password, salt, timeout.Token));
+        Complete(name, attempt, await DeriveAsync(name, password, salt, timeout.Token));
     }
 
-    private void End(string name, Attempt attempt, string? secret)
+    private void Complete(string name, Attempt attempt, string? secret)
     {
         lock (_gate)
         {
@@ -143,7 +143,7 @@ internal sealed class Passwords
     private async Task<string?> DeriveAsync(
         string lane, string password, PasswordSalt salt, CancellationToken cancellation)
     {
-        if (!await _turns.EnterAsync(lane, cost: 1, cancellation))
+        if (!await _hashQueue.EnterAsync(lane, cost: 1, cancellation))
         {
             return null;
         }
@@ -161,7 +161,7 @@ internal sealed class Passwords
         }
         finally
         {
-            _turns.Leave(cost: 1);
+            _hashQueue.Leave(cost: 1);
         }
     }
 

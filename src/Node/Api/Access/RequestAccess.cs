@@ -11,23 +11,23 @@ namespace RaftCluster.Node.Api;
 internal static class RequestAccess
 {
     /// <summary>Checks any parsed read or write.</summary>
-    public static Problem? Of(RequestContext request, IAuthorizable parsed) =>
+    public static Problem? Check(RequestContext request, IAuthorizable parsed) =>
         request.Caller is { Right: < Right.Admin } caller ? parsed.Authorize(request, caller) : null;
 
     /// <summary>
     /// Checks a request that names no keys. A limited token may make it only if it needs no more than the right to
     /// monitor.
     /// </summary>
-    public static Problem? OfRole(RequestContext request, Right right) =>
+    public static Problem? CheckRight(RequestContext request, Right right) =>
         (right <= Right.Read ? request.Caller?.AsReader() : request.Caller) is not { } caller
         ? null
-        : caller.Require(right) ?? (caller.IsLimited && right > Right.Monitor ? caller.Beyond("requests that name no keys") : null);
+        : caller.Require(right) ?? (caller.IsLimited && right > Right.Monitor ? caller.OutOfScope("requests that name no keys") : null);
 
     /// <summary>Checks keys that are read or written.</summary>
-    public static Problem? OfKeys(RequestContext request, TouchedKeys keys) => request.Caller?.Require(keys);
+    public static Problem? CheckKeys(RequestContext request, TouchedKeys keys) => request.Caller?.Require(keys);
 
     /// <summary>Checks a range that is read.</summary>
-    public static Problem? OfRead(RequestContext request, string table, KeyRange keys) =>
+    public static Problem? CheckRead(RequestContext request, string table, KeyRange keys) =>
         request.Caller?.AsReader() is { } caller && !HidesPasswords(request, table)
             ? caller.Require(Right.Read) ?? caller.Require(table, keys)
             : null;
@@ -40,14 +40,14 @@ internal static class RequestAccess
         table == SystemTables.Tokens && request.Caller?.AsReader() is { IsLimited: false, Right: Right.Read or Right.Write };
 
     /// <summary>Checks the keys and leases of a transaction, and the right to write if it writes.</summary>
-    public static Problem? OfTransaction(RequestContext request, TransactionInput transaction) =>
+    public static Problem? CheckTransaction(RequestContext request, TransactionInput transaction) =>
         request.Caller is null or { Right: Right.Admin }
         || (request.Caller is { Right: Right.Write, IsLimited: false } && !transaction.NamesTokens())
             ? null
-            : Of(request, request.Caller, transaction.Touches(), transaction.Leases());
+            : Check(request, request.Caller, transaction.Touches(), transaction.Leases());
 
     /// <summary>Checks everything that a batch writes.</summary>
-    public static Problem? OfBatch(RequestContext request, BatchItem[] items)
+    public static Problem? CheckBatch(RequestContext request, BatchItem[] items)
     {
         if (request.Caller is not { } caller)
         {
@@ -61,18 +61,18 @@ internal static class RequestAccess
 
         var leases = items.SelectMany(item => item.Input.Leases());
         return (caller.IsLimited ? null : caller.Require(Right.Write))
-            ?? Of(request, caller, items.SelectMany(item => item.Input.Touches()), leases);
+            ?? Check(request, caller, items.SelectMany(item => item.Input.Touches()), leases);
     }
 
     /// <summary>Checks a lease that rows are attached to; 0 means no lease.</summary>
-    public static Problem? OfLease(RequestContext request, Caller caller, long lease)
+    public static Problem? CheckLease(RequestContext request, Caller caller, long lease)
     {
         if (lease == 0 || !caller.IsLimited || lease == request.AllowedLease)
         {
             return null;
         }
 
-        var problem = OfLease(request, caller, lease, LeaseUse.Attach);
+        var problem = CheckLease(request, caller, lease, LeaseUse.Attach);
         request.AllowedLease = problem is null ? lease : 0;
         return problem;
     }
@@ -80,17 +80,17 @@ internal static class RequestAccess
     /// <summary>
     /// Checks a put or a delete that reveals nothing about the previous rows, and the lease that it uses.
     /// </summary>
-    public static Problem? OfOverwrite(RequestContext request, TouchedKeys keys, long lease) =>
-        request.Caller?.AsWriter() is { } caller ? caller.Require(keys) ?? OfLease(request, caller, lease) : null;
+    public static Problem? CheckOverwrite(RequestContext request, TouchedKeys keys, long lease) =>
+        request.Caller?.AsWriter() is { } caller ? caller.Require(keys) ?? CheckLease(request, caller, lease) : null;
 
     /// <summary>
     /// Rejects a use of a lease that would reveal, keep alive or remove rows outside the caller's scopes.
     /// </summary>
-    public static Problem? OfLeaseUse(RequestContext request, LeaseUse use, long lease)
+    public static Problem? CheckLeaseUse(RequestContext request, LeaseUse use, long lease)
     {
         var reads = use == LeaseUse.Read;
         return (reads ? request.Caller?.AsReader() : request.Caller?.AsWriter()) is { } caller
-            ? caller.Require(reads ? Permissions.Read : Permissions.Write) ?? OfLease(request, caller, lease, use)
+            ? caller.Require(reads ? Permissions.Read : Permissions.Write) ?? CheckLease(request, caller, lease, use)
             : null;
     }
 
@@ -98,7 +98,7 @@ internal static class RequestAccess
     /// Checks a request to end a lease. For a limited token the lease must exist, because another caller's lease may
     /// get that id next.
     /// </summary>
-    public static Problem? OfLeaseEnd(RequestContext request, long lease)
+    public static Problem? CheckLeaseEnd(RequestContext request, long lease)
     {
         if (request.Caller?.AsWriter() is { IsLimited: true })
         {
@@ -109,62 +109,62 @@ internal static class RequestAccess
             }
         }
 
-        return OfLeaseUse(request, LeaseUse.End, lease);
+        return CheckLeaseUse(request, LeaseUse.End, lease);
     }
 
     /// <summary>
     /// Whether a row of a lease may be listed for the caller. The row may have been attached after the lease was
     /// checked.
     /// </summary>
-    public static bool ShowsOfLease(RequestContext request, RowName row) =>
-        request.Caller?.AsReader() is not { IsLimited: true } caller || caller.IsFor(row.Table, row.Key);
+    public static bool MayListLeaseRow(RequestContext request, RowName row) =>
+        request.Caller?.AsReader() is not { IsLimited: true } caller || caller.Covers(row.Table, row.Key);
 
     /// <summary>Rejects a list of leases for a limited token, because they may belong to any rows.</summary>
-    public static Problem? OfLeaseList(Caller caller) => caller.IsLimited ? caller.Beyond("lists of leases") : null;
+    public static Problem? CheckLeaseList(Caller caller) => caller.IsLimited ? caller.OutOfScope("lists of leases") : null;
 
     /// <summary>Checks a read of a table's definition, which is open to a token for any of the table's rows.</summary>
-    public static Problem? OfTable(Caller caller, string table) =>
-        !caller.IsLimited || caller.On.Any(scope => scope.Table == table) ? null : caller.Beyond($"the table {table}");
+    public static Problem? CheckTable(Caller caller, string table) =>
+        !caller.IsLimited || caller.On.Any(scope => scope.Table == table) ? null : caller.OutOfScope($"the table {table}");
 
     /// <summary>
     /// Checks a row, and the lease that it is attached to. With a row on another caller's lease, a token could keep
     /// that lease alive or fill it up.
     /// </summary>
-    public static Problem? OfRow(RequestContext request, Caller caller, string table, byte[] key, long lease = 0) =>
-        caller.Require(table, key) ?? OfLease(request, caller, lease);
+    public static Problem? CheckRow(RequestContext request, Caller caller, string table, byte[] key, long lease = 0) =>
+        caller.Require(table, key) ?? CheckLease(request, caller, lease);
 
     /// <summary>Checks a range, and the lease that a new row in it is attached to.</summary>
-    public static Problem? OfRows(RequestContext request, Caller caller, string table, KeyRange keys, long lease = 0) =>
-        caller.Require(table, keys) ?? OfLease(request, caller, lease);
+    public static Problem? CheckRows(RequestContext request, Caller caller, string table, KeyRange keys, long lease = 0) =>
+        caller.Require(table, keys) ?? CheckLease(request, caller, lease);
 
     /// <summary>Checks a feed of a table's changes; a null table means all tables.</summary>
-    public static Problem? OfFeed(Caller caller, string? table, byte[]? prefix) =>
+    public static Problem? CheckFeed(Caller caller, string? table, byte[]? prefix) =>
         (caller.IsLimited, table) switch
         {
             (false, _) => null,
-            (_, null) => caller.Beyond("all tables: state table, and prefix"),
+            (_, null) => caller.OutOfScope("all tables: state table, and prefix"),
             _ => caller.Require(table, KeyRange.Prefix(prefix)),
         };
 
     /// <summary>Checks a lock, and the rows that it will guard.</summary>
-    public static Problem? OfLock(Caller caller, string name, IEnumerable<Guard> guards) => !caller.IsLimited
+    public static Problem? CheckLock(Caller caller, string name, IEnumerable<Guard> guards) => !caller.IsLimited
         ? null
         : caller.Require(SystemTables.Locks, Encoding.UTF8.GetBytes(name))
             ?? guards.Select(guard => caller.Require(guard.Table, KeyRange.Prefix(Encoding.UTF8.GetBytes(guard.Prefix)))).FirstOrDefault(problem => problem is not null);
 
     /// <summary>Checks the release of a lock, and the rows that it will no longer guard.</summary>
-    public static Problem? OfRelease(RequestContext request, Caller caller, string name, bool dropsGuards) =>
-        OfLock(caller, name, dropsGuards ? request.Node.LockQueue.Look(name).Row?.Guards ?? [] : []);
+    public static Problem? CheckRelease(RequestContext request, Caller caller, string name, bool dropsGuards) =>
+        CheckLock(caller, name, dropsGuards ? request.Node.LockQueue.Read(name).Row?.Guards ?? [] : []);
 
     /// <summary>Checks the locks whose names have a prefix.</summary>
-    public static Problem? OfLocks(Caller caller, byte[]? prefix) => caller.Require(SystemTables.Locks, KeyRange.Prefix(prefix));
+    public static Problem? CheckLocks(Caller caller, byte[]? prefix) => caller.Require(SystemTables.Locks, KeyRange.Prefix(prefix));
 
-    private static Problem? OfLease(RequestContext request, Caller caller, long lease, LeaseUse use) =>
+    private static Problem? CheckLease(RequestContext request, Caller caller, long lease, LeaseUse use) =>
         !caller.IsLimited || request.Node.LeaseScopes.Allows(request.Node, caller, lease, use)
             ? null
-            : caller.Beyond($"all that is on lease {lease}, or for what its maker put there");
+            : caller.OutOfScope($"all that is on lease {lease}, or for what its maker put there");
 
-    private static Problem? Of(RequestContext request, Caller caller, IEnumerable<TouchedKeys> touched, IEnumerable<long> leases) =>
+    private static Problem? Check(RequestContext request, Caller caller, IEnumerable<TouchedKeys> touched, IEnumerable<long> leases) =>
         touched.Select(caller.Require).FirstOrDefault(problem => problem is not null)
-        ?? (caller.IsLimited ? leases.Distinct().Select(lease => OfLease(request, caller, lease)).FirstOrDefault(problem => problem is not null) : null);
+        ?? (caller.IsLimited ? leases.Distinct().Select(lease => CheckLease(request, caller, lease)).FirstOrDefault(problem => problem is not null) : null);
 }

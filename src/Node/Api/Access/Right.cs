@@ -30,11 +30,11 @@ internal static class Rights
     private static readonly ImmutableArray<Right> _rights = [Right.Monitor, Right.Read, Right.Write, Right.Admin, Right.Site];
 
     /// <summary>The names of the rights that a token can have.</summary>
-    public static ImmutableArray<string> Words { get; } = ["monitor", "read", "write", "admin", "site"];
+    public static ImmutableArray<string> Names { get; } = ["monitor", "read", "write", "admin", "site"];
 
     /// <summary>A right's name.</summary>
-    public static string Text(Right right) => Words[_rights.IndexOf(right)];
+    public static string Text(Right right) => Names[_rights.IndexOf(right)];
 
     /// <summary>The right with the given name; null if there is none.</summary>
-    public static Right? Read(string? word) => Words.IndexOf(word!) is var at and >= 0 ? _rights[at] : null;
+    public static Right? Read(string? word) => Names.IndexOf(word!) is var at and >= 0 ? _rights[at] : null;
 }

@@ -22,12 +22,12 @@ internal static class RoleRights
         var writable = Unite(own.Right >= Right.Write ? own.On : [], permissions.Where(static one => one.Writes));
         var both = readsAll ? writable : Intersect(readable, writable);
 
-        var user = own.LimitedTo(Right.Monitor, []) with { Own = own };
+        var user = own.LimitedTo(Right.Monitor, []) with { WithoutRoles = own };
         var reader = readable.IsEmpty ? user : user.LimitedTo(Right.Read, readable);
-        reader = readsAll ? own with { Own = own } : reader;
+        reader = readsAll ? own with { WithoutRoles = own } : reader;
         var writer = writable.IsEmpty ? user : user.LimitedTo(Right.Write, writable);
-        var whole = both.IsEmpty ? reader : user.LimitedTo(Right.Write, both);
-        return whole with { Reader = reader, Writer = writer };
+        var readWriter = both.IsEmpty ? reader : user.LimitedTo(Right.Write, both);
+        return readWriter with { Reader = reader, Writer = writer };
     }
 
     /// <summary>

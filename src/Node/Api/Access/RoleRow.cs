@@ -28,17 +28,17 @@ internal sealed record KeyPermission(byte[] Key, byte[]? End, bool Reads, bool W
 internal sealed record RoleRow(ImmutableArray<KeyPermission> Permissions)
 {
     /// <summary>The maximum length of a name, in bytes of UTF-8.</summary>
-    public const int LongestName = 256;
+    public const int MaxNameLength = 256;
 
     /// <summary>
     /// The maximum length of a role's row, in bytes. It is limited because each request of a user reads the user's
     /// roles.
     /// </summary>
-    public const int LongestRow = 256 << 10;
+    public const int MaxRowLength = 256 << 10;
 
     /// <summary>Finds a role's row; null when there is none.</summary>
     public static Row? Find(IRowReader rows, string name) =>
-        Encoding.UTF8.GetBytes(name) is { Length: >= 1 and <= LongestName } key
+        Encoding.UTF8.GetBytes(name) is { Length: >= 1 and <= MaxNameLength } key
         ? rows.Get(SystemTables.Roles, key, rows.Position.Revision)
         : null;
 
@@ -90,7 +90,7 @@ internal sealed record RoleRow(ImmutableArray<KeyPermission> Permissions)
 internal readonly record struct RoleGrant(string Name, long Created)
 {
     /// <summary>The maximum number of roles of one token.</summary>
-    public const int Most = 64;
+    public const int MaxPerToken = 64;
 
     /// <summary>Finds the role's row; null when the role was deleted.</summary>
     public Row? Find(IRowReader rows) => RoleRow.Find(rows, Name) is { } row && row.Created == Created ? row : null;

@@ -48,7 +48,7 @@ return null;
     public bool Covers(Scope other) => Covers(other.Table, other.Keys);
 
     /// <summary>Whether it contains a row.</summary>
-    public bool Covers(string table, ReadOnlySpan<byte> key) => table == Table && Keys.Has(key);
+    public bool Covers(string table, ReadOnlySpan<byte> key) => table == Table && Keys.Contains(key);
 
     /// <summary>Whether it contains a whole range.</summary>
     public bool Covers(string table, KeyRange keys) =>

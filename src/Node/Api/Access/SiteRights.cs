@@ -16,7 +16,7 @@ internal static class SiteRights
     public static Caller? OfTransactions(RequestContext request, Caller site)
     {
         using var rows = request.Node.Store.Read();
-        var shared = SharedChanges.Tables(rows, request.Node.Definitions).Where(table => table.Definition.Sites.Contains(site.Name)).ToList();
+        var shared = SitePageBuilder.SharedTables(rows, request.Node.Definitions).Where(table => table.Definition.Sites.Contains(site.Name)).ToList();
         return shared.Count > 0 && SiteRow.Read(rows, site.Name) is not null
             ? site.LimitedTo(Right.Write, [.. shared.Select(static table => new Scope(table.Name, ""))]) with
             {

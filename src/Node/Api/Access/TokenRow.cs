@@ -60,7 +60,7 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
     public static byte[] HashOf(ReadOnlySpan<char> secret) => SHA256.HashData(Encoding.UTF8.GetBytes(secret.ToString()));
 
     /// <summary>Whether this is its secret.</summary>
-    public bool Has(ReadOnlySpan<char> secret) => CryptographicOperations.FixedTimeEquals(HashOf(secret), Hash.AsSpan());
+    public bool MatchesSecret(ReadOnlySpan<char> secret) => CryptographicOperations.FixedTimeEquals(HashOf(secret), Hash.AsSpan());
 
     /// <summary>Parses a stored token.</summary>
     public static TokenRow Read(ReadOnlyMemory<byte> stored)

@@ -11,9 +11,9 @@ namespace RaftCluster.Node.Api;
 internal sealed class TokenSweep : IAsyncDisposable
 {
     /// <summary>How many expired tokens stay at most.</summary>
-    public const int MaximumKept = 100;
+    public const int MaximumRetained = 100;
 
-    private static readonly TimeSpan _keptFor = TimeSpan.FromDays(1);
+    private static readonly TimeSpan _retention = TimeSpan.FromDays(1);
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(30);
 
     private readonly CancellationTokenSource _stopping = new();
@@ -21,25 +21,25 @@ internal sealed class TokenSweep : IAsyncDisposable
 
     /// <summary>Starts the background loop.</summary>
     public TokenSweep(NodeServices node) => _running = WhileLeading.RunAsync(
-        "expired tokens", node.Consensus, (_, over) => RunAsync(node, over), node.Consensus.Fail, _stopping.Token);
+        "expired tokens", node.Consensus, (_, cancellation) => RunAsync(node, cancellation), node.Consensus.Fail, _stopping.Token);
 
     /// <summary>
     /// Removes the tokens that are due for removal at <paramref name="now"/>. A token that is replaced meanwhile stays.
     /// </summary>
-    public static async Task SweepAsync(NodeServices node, DateTimeOffset now, CancellationToken over)
+    public static async Task SweepAsync(NodeServices node, DateTimeOffset now, CancellationToken cancellation)
     {
-        var due = (await FindExpiredAsync(node, now, over)).OrderByDescending(static token => token.Expires)
-            .Where((token, newer) => newer >= MaximumKept || now - token.Expires >= _keptFor);
-        foreach (var some in due.Chunk(Transaction.MaximumOperations))
+        var due = (await FindExpiredAsync(node, now, cancellation)).OrderByDescending(static token => token.Expires)
+            .Where((token, newer) => newer >= MaximumRetained || now - token.Expires >= _retention);
+        foreach (var chunk in due.Chunk(Transaction.MaximumOperations))
         {
             var removal = new Transaction(
                 [],
-                [.. some.Select(static token => Condition.OnNumber(
+                [.. chunk.Select(static token => Condition.OnNumber(
                     SystemTables.Tokens, token.Key, ConditionSubject.Revision, Comparison.Equal, token.Revision))],
-                [.. some.Select(static token => new Operation.Delete(SystemTables.Tokens, token.Key))],
+                [.. chunk.Select(static token => new Operation.Delete(SystemTables.Tokens, token.Key))],
                 []);
             var entry = EntryCodec.EncodeTransaction(removal);
-            if (await node.Consensus.ProposeAsync(entry, Durability.Quorum, over) is not Proposal.Done)
+            if (await node.Consensus.ProposeAsync(entry, Durability.Quorum, cancellation) is not Proposal.Done)
             {
                 return;
             }
@@ -54,17 +54,17 @@ internal sealed class TokenSweep : IAsyncDisposable
         _stopping.Dispose();
     }
 
-    private static async Task RunAsync(NodeServices node, CancellationToken over)
+    private static async Task RunAsync(NodeServices node, CancellationToken cancellation)
     {
         using var timer = new PeriodicTimer(_interval, node.Time);
-        while (await timer.WaitForNextTickAsync(over))
+        while (await timer.WaitForNextTickAsync(cancellation))
         {
-            await SweepAsync(node, node.Consensus.Clock.GetUtcNow(), over);
+            await SweepAsync(node, node.Consensus.Clock.GetUtcNow(), cancellation);
         }
     }
 
     private static async Task<List<Expired>> FindExpiredAsync(
-        NodeServices node, DateTimeOffset now, CancellationToken over)
+        NodeServices node, DateTimeOffset now, CancellationToken cancellation)
     {
         using var rows = node.Store.Read();
         var pace = new Pace(node.LongReads);
@@ -76,9 +76,9 @@ internal sealed class TokenSweep : IAsyncDisposable
                 expired.Add(new Expired(row.Key.ToArray(), row.Revision, end));
             }
 
-            if (pace.IsOver)
+            if (pace.ShouldYield)
             {
-                await pace.GoOnAsync(over);
+                await pace.YieldAsync(cancellation);
             }
         }
 

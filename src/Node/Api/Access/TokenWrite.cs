@@ -33,15 +33,15 @@ internal sealed class TokenWrite(string name, TokenRow row, string? secret) : Pl
 
         var text = row.On[at].ToString();
         using var rows = request.Node.Store.Read();
-        return rows.Get(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), rows.Position.Revision) is { } held
-            && TokenRow.Read(held.Value).On.Any(scope => scope.ToString() == text)
+        return rows.Get(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), rows.Position.Revision) is { } existing
+            && TokenRow.Read(existing.Value).On.Any(scope => scope.ToString() == text)
                 ? null
-                : Problem.Malformed(Places.Item("on", at), $"'{text}' ends in *, which is not a wildcard: '{text.TrimEnd('*')}' is for every key with that prefix");
+                : Problem.Malformed(JsonPaths.Item("on", at), $"'{text}' ends in *, which is not a wildcard: '{text.TrimEnd('*')}' is for every key with that prefix");
     }
 
     private static byte[] Encode(string name, TokenRow row)
     {
         var put = Transaction.Of(new Operation.Put(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), row.ToJson(), SystemTables.ContentType));
-        return EntryCodec.EncodeTransactionOf(Math.Max(row.Format, TokenName.FormatOf(name)), put);
+        return EntryCodec.EncodeTransactionWithFormat(Math.Max(row.Format, TokenName.FormatOf(name)), put);
     }
 }

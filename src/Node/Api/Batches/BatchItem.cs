@@ -15,13 +15,13 @@ internal sealed class BatchItem : Change
 {
     public const string KeyMember = "idempotencyKey";
 
-    private readonly OperationInput? _only;
+    private readonly OperationInput? _singleOperation;
     private readonly TransactionInput _input;
 
-    private BatchItem(TransactionInput input, OperationInput? only, string? key, Hash128 hash) 
+    private BatchItem(TransactionInput input, OperationInput? singleOperation, string? key, Hash128 hash) 
 {
 _input = input;
-_only = only;
+_singleOperation = singleOperation;
 Key = key;
 Hash = hash;
 }
@@ -45,67 +45,67 @@ Hash = hash;
     {
         get
         {
-            var ofConditions = _input.If.Any(condition => condition.IsOfAmount) ? EntryFormats.OfAmounts : (byte)0;
+            var ofConditions = _input.If.Any(condition => condition.ComparesAmount) ? EntryFormats.OfAmounts : (byte)0;
             var format = _input.Else.Aggregate(_input.Then.Aggregate(ofConditions, Later), Later);
             return format > EntryFormats.OfTransactions ? format : (byte)0;
 
-            static byte Later(byte format, OperationInput operation) => Math.Max(format, operation.Stated.OldestFormat());
+            static byte Later(byte format, OperationInput operation) => Math.Max(format, operation.Parsed.OldestFormat());
         }
     }
 
     /// <summary>Parses an item from JSON that was already checked to be strict.</summary>
     /// <param name="json">What was sent.</param>
-    /// <param name="place">The item's path in the request body, for errors.</param>
-    /// <param name="longestValue">The maximum length of a value, in bytes.</param>
+    /// <param name="path">The item's path in the request body, for errors.</param>
+    /// <param name="maxValueLength">The maximum length of a value, in bytes.</param>
     /// <param name="item">The parsed result.</param>
-    public static Fault? Read(JsonElement json, string place, int longestValue, out BatchItem item)
+    public static Fault? Read(JsonElement json, string path, int maxValueLength, out BatchItem item)
     {
         item = null!;
         var reader = new ObjectReader(json);
         var key = reader.Text(KeyMember);
-        if (key is not null && CallerOptions.CheckIdempotencyKey(key) is { } wrong)
+        if (key is not null && CallerOptions.CheckIdempotencyKey(key) is { } message)
         {
-            reader.Fail(KeyMember, wrong);
+            reader.Fail(KeyMember, message);
         }
 
-        if (reader.Fault is { } none)
+        if (reader.Fault is { } keyError)
         {
-            return none.In(place);
+            return keyError.In(path);
         }
 
-        OperationInput? only = null;
+        OperationInput? singleOperation = null;
         TransactionInput input;
         if (reader.Has("op"))
         {
-            if (OperationInput.Read(reader, place, longestValue, out only) is { } fault)
+            if (OperationInput.Read(reader, path, maxValueLength, out singleOperation) is { } fault)
             {
                 return fault;
             }
 
-            if (only.Head.Form.Effect != OperationEffect.WritesRow)
+            if (singleOperation.Head.Form.Effect != OperationEffect.WritesRow)
             {
                 return new Fault(
-                    Places.Join(place, "op"),
+                    JsonPaths.Join(path, "op"),
                     $"can be {OperationForm.List(OperationEffect.WritesRow)}: an item writes one row, or is a transaction");
             }
 
-            input = new TransactionInput([], [only], []) { Place = place };
+            input = new TransactionInput([], [singleOperation], []) { Path = path };
         }
-        else if (TransactionInput.Read(reader, longestValue, out input, place) is { } fault)
+        else if (TransactionInput.Read(reader, maxValueLength, out input, path) is { } fault)
         {
             return fault;
         }
         else if (input.Then.IsEmpty && input.Else.IsEmpty)
         {
-            return new Fault(place, "writes nothing: it has an op, or is a transaction with then or else");
+            return new Fault(path, "writes nothing: it has an op, or is a transaction with then or else");
         }
         else if (input.Then.Concat(input.Else).FirstOrDefault(operation => operation.IsRead) is { } read)
         {
-            return new Fault(Places.Join(read.Place, "op"), $"is {read.Head.Form.Name}: a batch writes; a transaction that reads is a request of its own");
+            return new Fault(JsonPaths.Join(read.Path, "op"), $"is {read.Head.Form.Name}: a batch writes; a transaction that reads is a request of its own");
         }
 
         var text = JsonMarshal.GetRawUtf8Value(json);
-        item = new BatchItem(input, only, key, key is null ? 0 : HashOf(text)) { Length = text.Length };
+        item = new BatchItem(input, singleOperation, key, key is null ? 0 : HashOf(text)) { Length = text.Length };
         return null;
     }
 
@@ -116,11 +116,11 @@ Hash = hash;
     public override bool PutsOnLease => TransactionWrite.NamesLease(_input);
 
     /// <inheritdoc/>
-    public override Plan Prepare(RequestContext request) => Plain() ?? TransactionWrite.Prepare(request, _input);
+    public override Plan Prepare(RequestContext request) => PreparePlain() ?? TransactionWrite.Prepare(request, _input);
 
     /// <inheritdoc/>
-    public override ReadOnlyMemory<byte> Ahead(RequestContext request) =>
-        request.Node.MemoryForWrites.UnlessLimited(request, Plain()?.Transaction ?? default);
+    public override ReadOnlyMemory<byte> PrepareOnFollower(RequestContext request) =>
+        request.Node.WriteMemoryLimits.TransactionIfForwardable(request, PreparePlain()?.Transaction ?? default);
 
     /// <inheritdoc/>
     public override string? FieldOf(Outcome.Failed failed) => TransactionWrite.FieldOf(failed, _input);
@@ -128,13 +128,13 @@ Hash = hash;
     /// <summary>
     /// Makes an error about the idempotency key point to this item's key in the body, instead of the header.
     /// </summary>
-    public Problem Place(Problem problem) => problem.Field == HeaderNames.IdempotencyKey
-        ? problem with { Field = Places.Join(_input.Place, KeyMember) }
+    public Problem WithItemPath(Problem problem) => problem.Field == HeaderNames.IdempotencyKey
+        ? problem with { Field = JsonPaths.Join(_input.Path, KeyMember) }
         : problem;
 
     /// <summary>Whether it is one operation that made a new row.</summary>
-    public bool MadeRow(Outcome outcome) => outcome is Outcome.Written { Version: 1 }
-        || (_only is not null && outcome is Outcome.Transacted { Results: [OperationResult.Written { Version: 1 }] });
+    public bool CreatedRow(Outcome outcome) => outcome is Outcome.Written { Version: 1 }
+        || (_singleOperation is not null && outcome is Outcome.Transacted { Results: [OperationResult.Written { Version: 1 }] });
 
     /// <summary>Writes the JSON members that describe the item's outcome.</summary>
     /// <param name="json">The writer.</param>
@@ -151,8 +151,8 @@ Hash = hash;
                 json.WriteNumber("revision", outcome.Revision);
                 json.WriteBoolean("deleted", outcome is Outcome.Deleted);
                 break;
-            case Outcome.Transacted transacted when _only is not null:
-                ResultWriter.WriteOnly(json, transacted, _only);
+            case Outcome.Transacted transacted when _singleOperation is not null:
+                ResultWriter.WriteSingle(json, transacted, _singleOperation);
                 break;
             case Outcome.Transacted transacted:
                 ResultWriter.WriteAll(
@@ -168,14 +168,14 @@ Hash = hash;
 
     /// <summary>Encodes a put or a delete in <c>kv</c> directly, because it needs no transaction around it.</summary>
     /// <returns>Null for any other item.</returns>
-    private Plan? Plain()
+    private Plan? PreparePlain()
     {
-        if (_only is not { Table: TableNames.KeyValue, MakesKey: false })
+        if (_singleOperation is not { Table: TableNames.KeyValue, GeneratesKey: false })
         {
             return null;
         }
 
-        return _only.Stated switch
+        return _singleOperation.Parsed switch
         {
             Operation.Put put when put.Lease == default => Plan.Propose(EntryCodec.EncodePut(
                 put.Table, put.Key.Span, new ReadOnlySequence<byte>(put.Value), put.ContentType, Precondition.None)),

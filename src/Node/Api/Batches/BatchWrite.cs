@@ -15,11 +15,11 @@ internal static class BatchWrite
     public const int MaximumItems = 1024;
 
     /// <summary>Parses the items from JSON that was already checked to be strict.</summary>
-    public static Fault? Read(JsonElement json, int longestValue, out BatchItem[] items)
+    public static Fault? Read(JsonElement json, int maxValueLength, out BatchItem[] items)
     {
         items = [];
         var reader = new ObjectReader(json);
-        var list = reader.Take("items");
+        var list = reader.Optional("items");
         reader.End();
         if (list is null)
         {
@@ -46,9 +46,9 @@ internal static class BatchWrite
         var at = 0;
         foreach (var item in list.Value.EnumerateArray())
         {
-            if (BatchItem.Read(item, Places.Item("items", at), longestValue, out items[at]) is { } wrong)
+            if (BatchItem.Read(item, JsonPaths.Item("items", at), maxValueLength, out items[at]) is { } itemError)
             {
-                return wrong;
+                return itemError;
             }
 
             at++;
@@ -67,26 +67,26 @@ internal static class BatchWrite
         }
 
         var decisions = new Task<Decision>[items.Length];
-        var growth = new PendingGrowth(request.Node, SharedLimits.MostItems / 4);
+        var growth = new PendingGrowth(request.Node, SharedLimits.MaxItems / 4);
         for (var at = 0; at < items.Length; at++)
         {
             // A large removal gets an entry of its own, between the items before it and those behind it.
             var isLarge = IsLargeRemoval(request, items[at]);
             if (growth.Add(items[at]) || isLarge)
             {
-                request.Node.Consensus.ProposeHeld();
+                request.Node.Consensus.ProposeDeferred();
                 await Task.WhenAll(decisions[..at]);
             }
 
             var key = KeyOf(request, items[at]);
-            decisions[at] = Proposals.DecideAsync(request, items[at], key, deadline, held: !isLarge).AsTask();
+            decisions[at] = Proposals.DecideAsync(request, items[at], key, deadline, deferred: !isLarge).AsTask();
             if (isLarge)
             {
                 await decisions[at];
             }
         }
 
-        request.Node.Consensus.ProposeHeld();
+        request.Node.Consensus.ProposeDeferred();
         // Wait for all items, because none may use this request's deadline after it is disposed.
         return await Task.WhenAll(decisions);
     }
@@ -96,7 +96,7 @@ internal static class BatchWrite
         item.Key is { } name ? Proposals.KeyOf(request, name, item.Hash) : null;
 
     /// <summary>The highest revision among the outcomes; null when there is none.</summary>
-    public static long? Latest(Decision[] decisions)
+    public static long? LatestRevision(Decision[] decisions)
     {
         long? latest = null;
         foreach (var decision in decisions)
@@ -113,13 +113,13 @@ internal static class BatchWrite
     /// <summary>Runs a batch and responds: locally when this node leads, through the leader otherwise.</summary>
     public static async ValueTask RunAsync(RequestContext request, BatchItem[] items, byte[] body)
     {
-        if (RequestAccess.OfBatch(request, items) is { } forbidden)
+        if (RequestAccess.CheckBatch(request, items) is { } forbidden)
         {
-            await request.RefuseAsync(forbidden);
+            await request.RejectAsync(forbidden);
             return;
         }
 
-        request.HasKeys = Array.TrueForAll(items, item => item.Key is not null);
+        request.HasIdempotencyKeys = Array.TrueForAll(items, item => item.Key is not null);
         using var deadline = request.StartDeadline();
         for (var tries = 0; ; tries++)
         {
@@ -127,25 +127,25 @@ internal static class BatchWrite
             if (leads)
             {
                 var inputs = Array.ConvertAll(items, static item => item.Input);
-                if (await WorkForWrites.CheckInputsAsync(request, inputs, deadline) is { } tooMuch)
+                if (await WriteWorkLimits.CheckInputsAsync(request, inputs, deadline) is { } tooMuch)
                 {
-                    await request.RefuseAsync(tooMuch);
+                    await request.RejectAsync(tooMuch);
                     return;
                 }
 
-                var decisions = WriteTurns.IsNeeded(request, body.Length)
-                    ? await DecideInTurnAsync(request, items, body.Length, deadline)
+                var decisions = WriteThrottle.IsNeeded(request, body.Length)
+                    ? await DecideThrottledAsync(request, items, body.Length, deadline)
                     : await DecideAsync(request, items, deadline);
                 if (Array.Exists(decisions, decision => decision.Proposal is not Proposal.NotLeader))
                 {
-                    await AnswerAsync(request, items, decisions);
+                    await RespondAsync(request, items, decisions);
                     return;
                 }
             }
 
-            if (await Forwarding.TryWriteAsync(request, body, deadline, tries, isRefusedHere: leads, new ByThemselves(items)) is { } result)
+            if (await Forwarding.TryWriteAsync(request, body, deadline, tries, isRejectedHere: leads, new ForwardedItems(items)) is { } result)
             {
-                await request.AnswerAsync(result);
+                await request.RespondAsync(result);
                 return;
             }
         }
@@ -159,15 +159,15 @@ internal static class BatchWrite
     {
         var done = (decision.Proposal as Proposal.Done)?.Outcome;
         var outcome = (done as Outcome.Replayed)?.First ?? done;
-        var problem = decision.Refusal
-            ?? Refusals.OfProposal(decision.Proposal!, item.Key is not null)
-            ?? (outcome is null ? null : Refusals.Of(outcome, item, request.Options, request.Caller));
+        var problem = decision.Rejection
+            ?? Rejections.OfProposal(decision.Proposal!, item.Key is not null)
+            ?? (outcome is null ? null : Rejections.Of(outcome, item, request.Options, request.Caller));
         return (problem, outcome, done is Outcome.Replayed);
     }
 
-    private static ValueTask<Decision[]> DecideInTurnAsync(
+    private static ValueTask<Decision[]> DecideThrottledAsync(
         RequestContext request, BatchItem[] items, int bytes, Deadline deadline) =>
-        request.Node.WriteTurns.RunAsync(
+        request.Node.WriteThrottle.RunAsync(
             request,
             bytes,
             () => DecideAsync(request, items, deadline),
@@ -176,26 +176,26 @@ internal static class BatchWrite
 
     private static bool IsLargeRemoval(RequestContext request, BatchItem item) =>
         item.RemovesMany
-        && item.Prepare(request) is { Refusal: null } plan
-        && request.Node.MemoryForWrites.IsLarge(request.Node.Store, plan.Transaction.Span);
+        && item.Prepare(request) is { Rejection: null } plan
+        && request.Node.WriteMemoryLimits.IsLarge(request.Node.Store, plan.Transaction.Span);
 
-    private static ValueTask AnswerAsync(RequestContext request, BatchItem[] items, Decision[] decisions)
+    private static ValueTask RespondAsync(RequestContext request, BatchItem[] items, Decision[] decisions)
     {
         request.IsFresh = Array.Exists(decisions, decision => decision.Proposal is Proposal.Done);
-        return request.AnswerAsync(new Result.Batched(Latest(decisions) ?? request.Node.Store.Applied.Revision, items, decisions));
+        return request.RespondAsync(new Result.Batched(LatestRevision(decisions) ?? request.Node.Store.Applied.Revision, items, decisions));
     }
 
     /// <summary>
     /// Forwards the items to the leader as encoded transactions, instead of forwarding the whole request.
     /// </summary>
-    private sealed class ByThemselves(BatchItem[] items) : ForwardedProposal
+    private sealed class ForwardedItems(BatchItem[] items) : ForwardedProposal
     {
         protected override IReadOnlyList<ReadOnlyMemory<byte>>? Transactions(RequestContext request)
         {
             var transactions = new ReadOnlyMemory<byte>[items.Length];
             for (var at = 0; at < items.Length; at++)
             {
-                if (items[at].Ahead(request) is not { IsEmpty: false } transaction)
+                if (items[at].PrepareOnFollower(request) is not { IsEmpty: false } transaction)
                 {
                     return null;
                 }
@@ -206,7 +206,7 @@ internal static class BatchWrite
             return transactions;
         }
 
-        protected override ValueTask AnswerAsync(RequestContext request, Proposal[] answers) =>
-            BatchWrite.AnswerAsync(request, items, [.. answers.Select(answer => new Decision(answer, null))]);
+        protected override ValueTask RespondAsync(RequestContext request, Proposal[] responses) =>
+            BatchWrite.RespondAsync(request, items, [.. responses.Select(response => new Decision(response, null))]);
     }
 }

@@ -15,22 +15,22 @@ internal static class BackupRequest
     /// <param name="readsNewest">Whether the caller reads the newest format.</param>
     public static async ValueTask RunAsync(RequestContext request, long? since, bool readsNewest = false)
     {
-        if (RequestAccess.OfRole(request, Right.Admin) is { } forbidden)
+        if (RequestAccess.CheckRight(request, Right.Admin) is { } forbidden)
         {
-            await request.RefuseAsync(forbidden);
+            await request.RejectAsync(forbidden);
             return;
         }
 
-        if (await OpenAsync(request) is { } stale)
+        if (await WaitUntilFreshAsync(request) is { } stale)
         {
-            await request.RefuseAsync(stale);
+            await request.RejectAsync(stale);
             return;
         }
 
         if (!request.Node.Backups.TryEnter())
         {
-            await request.RefuseAsync(new Problem(
-                ProblemCode.Overloaded, $"{BackupSource.AtATime} backups of this node are being made already")
+            await request.RejectAsync(new Problem(
+                ProblemCode.Overloaded, $"{BackupSource.MaxConcurrent} backups of this node are being made already")
             { Retryable = true });
             return;
         }
@@ -46,39 +46,39 @@ internal static class BackupRequest
         }
     }
 
-    private static async ValueTask PrepareAsync(RequestContext request, long? since, CopyBackupOptions how)
+    private static async ValueTask PrepareAsync(RequestContext request, long? since, CopyBackupOptions options)
     {
         Problem? problem;
         PreparedBackup? backup;
         try
         {
             (problem, backup) = since is { } revision
-                ? Increment(request, revision, await request.Node.Backups.CopiesAsync(request.Aborted, how))
-                : (null, await request.Node.Backups.PrepareFullAsync(request.Aborted, how));
+                ? Increment(request, revision, await request.Node.Backups.CopiesAsync(request.Aborted, options))
+                : (null, await request.Node.Backups.PrepareFullAsync(request.Aborted, options));
         }
-        catch (Exception unable) when (unable is IOException or StorageException { Fault: StorageFault.DiskFull })
+        catch (Exception exception) when (exception is IOException or StorageException { Fault: StorageFault.DiskFull })
         {
-            await request.RefuseAsync(new Problem(ProblemCode.BackupFailed, unable.Message) { Retryable = true });
+            await request.RejectAsync(new Problem(ProblemCode.BackupFailed, exception.Message) { Retryable = true });
             return;
         }
 
         if (backup is null)
         {
-            await request.RefuseAsync(problem!);
+            await request.RejectAsync(problem!);
             return;
         }
 
         using (backup)
         {
-            await request.AnswerAsync(new Result.BackupReady(backup));
+            await request.RespondAsync(new Result.BackupReady(backup));
         }
     }
 
     private static (Problem? Problem, PreparedBackup? Backup) Increment(
-        RequestContext request, long since, BackupCopies? copies)
+        RequestContext request, long since, BackupReplicas? copies)
     {
-        var backup = request.Node.Backups.PrepareIncrement(since, copies, out var refusal);
-        return refusal switch
+        var backup = request.Node.Backups.PrepareIncrement(since, copies, out var rejection);
+        return rejection switch
         {
             null => (null, backup),
             { Oldest: { } oldest } => (
@@ -89,11 +89,11 @@ internal static class BackupRequest
                     Since)
                 { OldestRevision = oldest },
                 null),
-            _ => (Problem.Malformed(Since, $"since: revision {since} has not happened yet; this node stands at {refusal.Revision}"), null),
+            _ => (Problem.Malformed(Since, $"since: revision {since} has not happened yet; this node stands at {rejection.Revision}"), null),
         };
     }
 
-    private static async ValueTask<Problem?> OpenAsync(RequestContext request)
+    private static async ValueTask<Problem?> WaitUntilFreshAsync(RequestContext request)
     {
         var node = request.Node;
 var options = request.Options;
@@ -108,8 +108,8 @@ var options = request.Options;
         using var deadline = Deadline.Start(options.Wait, node.Time);
         return await node.Gate.OpenAsync(options.ReadFreshness, deadline.Token) switch
         {
-            Passage.Open => null,
-            Passage.NoLeader => new Problem(
+            ReadGateResult.Open => null,
+            ReadGateResult.NoLeader => new Problem(
                 ProblemCode.NoLeader,
                 "no leader could be confirmed in time, so it is unknown whether this replica has all that was acknowledged; "
                     + "with Raft-Consistency: local it is backed up as it is")

@@ -16,8 +16,8 @@ internal static class ClusterRequests
     /// lists them.
     /// </summary>
     public static ValueTask ChangeMembersAsync(RequestContext request, MemberChange? change, ReadOnlyMemory<byte> body) =>
-        RequestAccess.OfRole(request, change is null ? Right.Monitor : Right.Admin) is { } forbidden
-            ? request.RefuseAsync(forbidden)
+        RequestAccess.CheckRight(request, change is null ? Right.Monitor : Right.Admin) is { } forbidden
+            ? request.RejectAsync(forbidden)
             : ChangeAtLeaderAsync(request, change, body);
 
     private static ValueTask ChangeAtLeaderAsync(RequestContext request, MemberChange? change, ReadOnlyMemory<byte> body) => LeaderPath.RunAsync(
@@ -29,13 +29,13 @@ internal static class ClusterRequests
                 Members(request.Node) with { Warning = done.Warning }, done.Changed && change is MemberChange.Add),
             MembershipAnswer.NotLeader => null,
             // An operator must restart the older members first, so a client's retry would only delay the message.
-            MembershipAnswer.Refused { Reason: MembershipRefusal.MembersTooOld } old when change is MemberChange.Raise
+            MembershipAnswer.Refused { Reason: MembershipRejection.MembersTooOld } old when change is MemberChange.Raise
                 => new Result.Refused(ProblemOf(old) with { Retryable = false }),
-            var answer => new Result.Refused(ProblemOf(answer)),
+            var response => new Result.Refused(ProblemOf(response)),
         },
         body,
         // A retry of a change whose outcome is unknown might apply it twice.
-        isRepeatable: false);
+        isIdempotent: false);
 
     /// <summary>The members, as this node knows them.</summary>
     public static MembersBody Members(NodeServices node)
@@ -48,12 +48,12 @@ internal static class ClusterRequests
             status.Configuration,
             status.ConfigurationTerm,
             status.IsConfigurationCommitted,
-            [.. status.Members.Select(member => Place(MemberBody.Of(member, status.LastIndex)))],
+            [.. status.Members.Select(member => WithPlacement(MemberBody.Of(member, status.LastIndex)))],
             status.StateVersion,
             (node.History.ClusterId ^ status.Origin).ToString("x16", CultureInfo.InvariantCulture));
 
-        MemberBody Place(MemberBody member) => node.Leaderless?.Placement.Settings.Of(member.Id) is { } place
-            ? member with { Zone = place.Zone, Weight = place.Weight }
+        MemberBody WithPlacement(MemberBody member) => node.Leaderless?.Placement.Settings.Of(member.Id) is { } placement
+            ? member with { Zone = placement.Zone, Weight = placement.Weight }
             : member;
     }
 
@@ -62,22 +62,22 @@ internal static class ClusterRequests
         node.Consensus.Status.Members.Select(status => status.Member).FirstOrDefault(member => member.Id == id);
 
     /// <summary>The error for a change of the members that was rejected, or whose outcome is unknown.</summary>
-    public static Problem ProblemOf(MembershipAnswer answer) => answer switch
+    public static Problem ProblemOf(MembershipAnswer response) => response switch
     {
-        MembershipAnswer.Refused refused => new Problem(CodeOf(refused.Reason), $"{refused.Detail}; nothing was done")
+        MembershipAnswer.Refused rejected => new Problem(CodeOf(rejected.Reason), $"{rejected.Detail}; nothing was done")
         {
-            Retryable = refused.Reason is MembershipRefusal.ChangeInProgress or MembershipRefusal.LearnerBehind or MembershipRefusal.MembersTooOld,
+            Retryable = rejected.Reason is MembershipRejection.ChangeInProgress or MembershipRejection.LearnerBehind or MembershipRejection.MembersTooOld,
         },
         MembershipAnswer.Unknown unknown => new Problem(
             ProblemCode.CommitTimeout, $"the change may or may not be made: {unknown.Why}")
         { Outcome = ProblemOutcome.Unknown },
-        _ => throw new InvariantException($"no answer for {answer}"),
+        _ => throw new InvariantException($"no answer for {response}"),
     };
 
     /// <summary>The error for a change of the leader that did not happen.</summary>
     public static Problem ProblemOf(NodeServices node, LeadershipResult result) => result switch
     {
-        LeadershipResult.Refused refused => NotChanged(refused.Why),
+        LeadershipResult.Refused rejected => NotChanged(rejected.Why),
         LeadershipResult.NotLeader => new Problem(ProblemCode.NoLeader, $"{node.Options.Node} does not lead") { Retryable = true },
         _ => throw new InvariantException($"no answer for {result}"),
     };
@@ -86,17 +86,17 @@ internal static class ClusterRequests
     public static Problem NotChanged(string why) => new(ProblemCode.LeaderNotChanged, why);
 
     /// <summary>The error code for a rejected change of the members.</summary>
-    public static ProblemCode CodeOf(MembershipRefusal refusal) => refusal switch
+    public static ProblemCode CodeOf(MembershipRejection rejection) => rejection switch
     {
-        MembershipRefusal.ChangeInProgress => ProblemCode.ChangeInProgress,
-        MembershipRefusal.NoSuchMember => ProblemCode.NoSuchMember,
-        MembershipRefusal.MemberExists => ProblemCode.MemberExists,
-        MembershipRefusal.AddressTaken => ProblemCode.AddressTaken,
-        MembershipRefusal.WouldLoseQuorum => ProblemCode.WouldLoseQuorum,
-        MembershipRefusal.LearnerBehind => ProblemCode.LearnerBehind,
-        MembershipRefusal.TooManyMembers => ProblemCode.TooManyMembers,
-        MembershipRefusal.NobodyToLead => ProblemCode.LeaderNotChanged,
-        MembershipRefusal.MembersTooOld => ProblemCode.NotSupported,
-        _ => throw new InvariantException($"no problem for {refusal}"),
+        MembershipRejection.ChangeInProgress => ProblemCode.ChangeInProgress,
+        MembershipRejection.NoSuchMember => ProblemCode.NoSuchMember,
+        MembershipRejection.MemberExists => ProblemCode.MemberExists,
+        MembershipRejection.AddressTaken => ProblemCode.AddressTaken,
+        MembershipRejection.WouldLoseQuorum => ProblemCode.WouldLoseQuorum,
+        MembershipRejection.LearnerBehind => ProblemCode.LearnerBehind,
+        MembershipRejection.TooManyMembers => ProblemCode.TooManyMembers,
+        MembershipRejection.NobodyToLead => ProblemCode.LeaderNotChanged,
+        MembershipRejection.MembersTooOld => ProblemCode.NotSupported,
+        _ => throw new InvariantException($"no problem for {rejection}"),
     };
 }

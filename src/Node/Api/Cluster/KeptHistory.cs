@@ -9,10 +9,10 @@ internal readonly record struct KeptHistory(long Oldest, long Newest, DateTimeOf
     public static KeptHistory Of(NodeServices node)
     {
         using var rows = node.Store.Read();
-        using var walk = rows.Changes(new ChangePlace(rows.OldestRevision, 0));
+        using var changes = rows.Changes(new ChangePlace(rows.OldestRevision, 0));
         return new(
             rows.OldestRevision, rows.Position.Revision,
-            walk.NextTransaction() ? UnixTime.FromMicroseconds(walk.Time) : null);
+            changes.NextTransaction() ? UnixTime.FromMicroseconds(changes.Time) : null);
     }
 
     /// <summary>Only the oldest revision, which needs no read of the change log.</summary>

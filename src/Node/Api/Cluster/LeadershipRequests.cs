@@ -9,14 +9,14 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal static class LeadershipRequests
 {
-    private static readonly TimeSpan _between = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan _retryInterval = TimeSpan.FromMilliseconds(50);
 
     /// <summary>Transfers leadership to a node; null means the best candidate.</summary>
     public static async ValueTask TransferAsync(RequestContext request, string? to, byte[] body)
     {
-        if (RequestAccess.OfRole(request, Right.Admin) is { } forbidden)
+        if (RequestAccess.CheckRight(request, Right.Admin) is { } forbidden)
         {
-            await request.RefuseAsync(forbidden);
+            await request.RejectAsync(forbidden);
             return;
         }
 
@@ -31,20 +31,20 @@ internal static class LeadershipRequests
                 result = await TryTransferAsync(request, to, body, deadline);
             }
         }
-        catch (OperationCanceledException) when (deadline.IsOver)
+        catch (OperationCanceledException) when (deadline.IsExpired)
         {
             result = new Result.Refused(new Problem(ProblemCode.NoLeader, "no leader responded in time") { Retryable = true });
         }
 
-        await request.AnswerAsync(result);
+        await request.RespondAsync(result);
     }
 
     /// <summary>Makes a node start an election; null means this node.</summary>
-    public static ValueTask FailOverAsync(RequestContext request, string? id, byte[] body) => RunOnAsync(
+    public static ValueTask FailOverAsync(RequestContext request, string? id, byte[] body) => RunOnMemberAsync(
         request, id, body, static async (node, cancellation) => ResultOf(node, await node.Consensus.FailOverAsync(cancellation)));
 
     /// <summary>Drains a node, or undrains it; null means this node.</summary>
-    public static ValueTask DrainAsync(RequestContext request, string? id, bool drained, byte[] body) => RunOnAsync(request, id, body, async (node, cancellation) =>
+    public static ValueTask DrainAsync(RequestContext request, string? id, bool drained, byte[] body) => RunOnMemberAsync(request, id, body, async (node, cancellation) =>
     {
         var result = ResultOf(node, await node.Consensus.DrainAsync(drained, cancellation));
         return result is Result.Led led ? led with { IsDrained = node.Consensus.Status.IsDrained } : result;
@@ -76,21 +76,21 @@ internal static class LeadershipRequests
             return ResultOf(node, result);
         }
 
-        await node.Consensus.WaitForChangeAsync(leader, _between, deadline.Token);
+        await node.Consensus.WaitForChangeAsync(leader, _retryInterval, deadline.Token);
         return null;
     }
 
-    private static async ValueTask RunOnAsync(RequestContext request, string? id, byte[] body, Func<NodeServices, CancellationToken, ValueTask<Result>> act)
+    private static async ValueTask RunOnMemberAsync(RequestContext request, string? id, byte[] body, Func<NodeServices, CancellationToken, ValueTask<Result>> act)
     {
-        if (RequestAccess.OfRole(request, Right.Admin) is { } forbidden)
+        if (RequestAccess.CheckRight(request, Right.Admin) is { } forbidden)
         {
-            await request.RefuseAsync(forbidden);
+            await request.RejectAsync(forbidden);
             return;
         }
 
         var self = request.Node.Options.Node;
         using var deadline = request.StartDeadline();
-        await request.AnswerAsync(ClusterRequests.MemberOf(request.Node, id ?? self) is not { } member ? NoMember(id ?? self)
+        await request.RespondAsync(ClusterRequests.MemberOf(request.Node, id ?? self) is not { } member ? NoMember(id ?? self)
             : member.Id == self ? await act(request.Node, deadline.Token)
             : !request.Options.IsForwarded && await request.ForwardAsync(member, body, deadline) == Forwarded.Answered
                 ? new Result.AnsweredElsewhere()

@@ -21,19 +21,19 @@ internal static class MemberInput
             using var json = JsonDocument.Parse(body);
             var reader = new ObjectReader(json.RootElement, inTextOrder: true);
             var values = _fields.ToDictionary(
-                name => name, name => name == "weight" ? reader.Take(name)?.GetRawText() : reader.Text(name));
+                name => name, name => name == "weight" ? reader.Optional(name)?.GetRawText() : reader.Text(name));
             reader.End();
             if (reader.Fault is { } fault)
             {
-                return Refusals.OfInput(fault);
+                return Rejections.OfInput(fault);
             }
 
             fields = json.RootElement.EnumerateObject().ToDictionary(field => field.Name, field => values[field.Name]!);
             return null;
         }
-        catch (JsonException broken)
+        catch (JsonException exception)
         {
-            return Problem.Malformed("body", $"the body is not JSON: {broken.Message}");
+            return Problem.Malformed("body", $"the body is not JSON: {exception.Message}");
         }
         catch (InvalidOperationException)
         {
@@ -45,12 +45,12 @@ internal static class MemberInput
     public static Problem? ReadAddition(Dictionary<string, string> fields, out MemberChange.Add? addition)
     {
         addition = null;
-        if ((Need(fields, "id") ?? Need(fields, "url") ?? Need(fields, "peer")) is { } missing)
+        if ((Require(fields, "id") ?? Require(fields, "url") ?? Require(fields, "peer")) is { } missing)
         {
             return missing;
         }
 
-        if (StatesPlace(fields))
+        if (SpecifiesPlacement(fields))
         {
             return Problem.Malformed(
                 fields.ContainsKey("zone") ? "zone" : "weight",
@@ -86,13 +86,13 @@ internal static class MemberInput
             : fields.Count == 0
                 ? Problem.Malformed("body", "the body changes nothing: state url, peer, role, promote, zone or weight")
             : null;
-        problem ??= fields.TryGetValue("url", out var statedUrl) ? ReadUrl(statedUrl, out url) : null;
-        problem ??= fields.TryGetValue("peer", out var statedPeer) ? ReadPeer(statedPeer, out peer) : null;
+        problem ??= fields.TryGetValue("url", out var urlText) ? ReadUrl(urlText, out url) : null;
+        problem ??= fields.TryGetValue("peer", out var peerText) ? ReadPeer(peerText, out peer) : null;
         problem ??= ReadPromotion(fields, out promotion);
-        if (problem is null && fields.TryGetValue("role", out var statedRole))
+        if (problem is null && fields.TryGetValue("role", out var roleText))
         {
-            role = MemberWords.Role(statedRole);
-            problem = role is null ? Problem.Malformed("role", $"role is 'voter' or 'learner', not '{statedRole}'") : null;
+            role = MemberWords.Role(roleText);
+            problem = role is null ? Problem.Malformed("role", $"role is 'voter' or 'learner', not '{roleText}'") : null;
         }
 
         if (problem is null)
@@ -110,11 +110,11 @@ internal static class MemberInput
     }
 
     /// <summary>Whether a body specifies the member's zone or weight for placed tables.</summary>
-    public static bool StatesPlace(Dictionary<string, string> fields) =>
+    public static bool SpecifiesPlacement(Dictionary<string, string> fields) =>
         fields.ContainsKey("zone") || fields.ContainsKey("weight");
 
     /// <summary>Reads a member's zone and weight.</summary>
-    public static Problem? ReadPlace(string id, Dictionary<string, string> fields, out string? zone, out int? weight)
+    public static Problem? ReadPlacement(string id, Dictionary<string, string> fields, out string? zone, out int? weight)
     {
         zone = fields.GetValueOrDefault("zone");
 weight = null;
@@ -127,9 +127,9 @@ weight = null;
         if (fields.TryGetValue("weight", out var text))
         {
             if (!int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
-                || number > MemberPlace.MostWeight)
+                || number > MemberPlace.MaxWeight)
             {
-                return Problem.Malformed("weight", $"weight is an integer from 0 to {MemberPlace.MostWeight}");
+                return Problem.Malformed("weight", $"weight is an integer from 0 to {MemberPlace.MaxWeight}");
             }
 
             weight = number;
@@ -140,14 +140,14 @@ weight = null;
             : Problem.Malformed("zone", $"the zone '{zone}' is not a valid name: {NodeName.Form}");
     }
 
-    private static Problem? Need(Dictionary<string, string> fields, string name) =>
+    private static Problem? Require(Dictionary<string, string> fields, string name) =>
         fields.ContainsKey(name) ? null : Problem.Malformed(name, $"{name} is missing");
 
     private static Problem? ReadUrl(string text, out Uri url) =>
-        Addresses.ReadUrl(text, out url) is { } wrong ? Problem.Malformed("url", $"the url '{text}' {wrong}") : null;
+        Addresses.ReadUrl(text, out url) is { } error ? Problem.Malformed("url", $"the url '{text}' {error}") : null;
 
     private static Problem? ReadPeer(string text, out PeerAddress peer) =>
-        Addresses.ReadPeer(text, out peer) is { } wrong ? Problem.Malformed("peer", $"the peer '{text}' {wrong}") : null;
+        Addresses.ReadPeer(text, out peer) is { } error ? Problem.Malformed("peer", $"the peer '{text}' {error}") : null;
 
     private static Problem? ReadPromotion(Dictionary<string, string> fields, out Promotion promotion)
     {

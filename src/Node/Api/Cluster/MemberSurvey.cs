@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Api;
 internal delegate ValueTask<byte[]> ViewSource(Member member, CancellationToken cancellation);
 
 /// <summary>A member's view, or why there is none.</summary>
-internal sealed record MemberReply(MemberStatus Status, byte[]? View, string? Failure, TimeSpan Took);
+internal sealed record MemberReply(MemberStatus Status, byte[]? View, string? Failure, TimeSpan Elapsed);
 
 /// <summary>Queries all members in parallel for their views of the cluster. It works without a leader.</summary>
 internal sealed class MemberSurvey
@@ -20,64 +20,64 @@ internal sealed class MemberSurvey
     public static readonly TimeSpan TimeLimit = TimeSpan.FromMilliseconds(1500);
 
     /// <summary>How long a survey is cached, so that many watchers cost the members no more than one.</summary>
-    private static readonly TimeSpan _keep = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan _cacheLifetime = TimeSpan.FromMilliseconds(500);
 
     private readonly Lock _gate = new();
     private Task<(DateTimeOffset At, MemberReply[] Replies)>? _newest;
-    private long _begunAt;
+    private long _startedAt;
 
     /// <summary>Returns the survey that is running or cached, or starts a new one.</summary>
     public Task<(DateTimeOffset At, MemberReply[] Replies)> NewestAsync(NodeServices node, ViewSource fetch)
     {
         lock (_gate)
         {
-            if (_newest is null || (_newest.IsCompleted && (!_newest.IsCompletedSuccessfully || node.Time.GetElapsedTime(_begunAt) >= _keep)))
+            if (_newest is null || (_newest.IsCompleted && (!_newest.IsCompletedSuccessfully || node.Time.GetElapsedTime(_startedAt) >= _cacheLifetime)))
             {
-                _begunAt = node.Time.GetTimestamp();
-                _newest = MakeAsync(node, fetch);
+                _startedAt = node.Time.GetTimestamp();
+                _newest = SurveyAsync(node, fetch);
             }
 
             return _newest;
         }
     }
 
-    private static async Task<(DateTimeOffset At, MemberReply[] Replies)> MakeAsync(NodeServices node, ViewSource fetch) =>
+    private static async Task<(DateTimeOffset At, MemberReply[] Replies)> SurveyAsync(NodeServices node, ViewSource fetch) =>
         (node.Diagnosis.Now,
-            await Task.WhenAll(node.Consensus.Status.Members.Select(member => AskAsync(node, member, fetch))));
+            await Task.WhenAll(node.Consensus.Status.Members.Select(member => QueryAsync(node, member, fetch))));
 
-    private static async Task<MemberReply> AskAsync(NodeServices node, MemberStatus status, ViewSource fetch)
+    private static async Task<MemberReply> QueryAsync(NodeServices node, MemberStatus status, ViewSource fetch)
     {
         var member = status.Member;
-var begun = node.Time.GetTimestamp();
+var started = node.Time.GetTimestamp();
         using var limit = new CancellationTokenSource(TimeLimit, node.Time);
         byte[]? view = null;
         string? failure;
         try
         {
             view = await fetch(member, limit.Token);
-            failure = Fault(node, member, view);
+            failure = CheckIdentity(node, member, view);
         }
         catch (OperationCanceledException)
         {
             failure = string.Create(CultureInfo.InvariantCulture, $"no response within {TimeLimit.TotalMilliseconds} ms");
         }
-        catch (Exception away) when (away is HttpRequestException or SocketException or IOException or ObjectDisposedException)
+        catch (Exception exception) when (exception is HttpRequestException or SocketException or IOException or ObjectDisposedException)
         {
-            failure = away.Message;
+            failure = exception.Message;
         }
 
-        return new MemberReply(status, failure is null ? view : null, failure, node.Time.GetElapsedTime(begun));
+        return new MemberReply(status, failure is null ? view : null, failure, node.Time.GetElapsedTime(started));
     }
 
     /// <summary>
     /// Checks that a response is this member's view, because its address may now belong to something else. Returns the
     /// error, or null.
     /// </summary>
-    private static string? Fault(NodeServices node, Member member, byte[] answer)
+    private static string? CheckIdentity(NodeServices node, Member member, byte[] response)
     {
         try
         {
-            using var json = JsonDocument.Parse(answer);
+            using var json = JsonDocument.Parse(response);
             var cluster = json.RootElement.GetProperty("id").GetString();
 var id = json.RootElement.GetProperty("node").GetString();
             return cluster == node.History.ClusterId.ToString("x16", CultureInfo.InvariantCulture) && id == member.Id

@@ -11,15 +11,15 @@ namespace RaftCluster.Node.Api;
 internal static class ConflictRequests
 {
     /// <summary>A page ends after the row that brings its values to this many bytes.</summary>
-    public const long MostBytes = 4 << 20;
+    public const long MaxBytes = 4 << 20;
 
     /// <summary>Responds with a page of the conflicts of the rows that have a prefix, starting at a key.</summary>
     public static async ValueTask ListAsync(
         RequestContext request, string name, byte[] prefix, byte[]? start, int limit)
     {
-        if (RequestAccess.OfRead(request, name, KeyRange.Prefix(prefix)) is { } forbidden)
+        if (RequestAccess.CheckRead(request, name, KeyRange.Prefix(prefix)) is { } forbidden)
         {
-            await request.RefuseAsync(forbidden);
+            await request.RejectAsync(forbidden);
             return;
         }
 
@@ -32,66 +32,66 @@ internal static class ConflictRequests
 
         if (Check(request, name, table) is { } problem)
         {
-            await request.RefuseAsync(problem);
+            await request.RejectAsync(problem);
             return;
         }
 
         start = prefix.AsSpan().SequenceCompareTo(start) > 0 ? prefix : start;
-        await WithRoomAsync(request, () => AnswerPageAsync(request, table!, prefix, start, limit));
+        await WithReservedMemoryAsync(request, () => RespondWithPageAsync(request, table!, prefix, start, limit));
     }
 
     /// <summary>Responds with the versions of a row of a shared table.</summary>
     public static async ValueTask ReadSharedAsync(RequestContext request, Table table, byte[] key)
     {
-        if (RequestAccess.OfKeys(request, TouchedKeys.Row(table.Name, key, writes: false)) is { } forbidden)
+        if (RequestAccess.CheckKeys(request, TouchedKeys.Row(table.Name, key, writes: false)) is { } forbidden)
         {
-            await request.RefuseAsync(forbidden);
+            await request.RejectAsync(forbidden);
             return;
         }
 
-        await WithRoomAsync(request, () => AnswerSharedAsync(request, table, key));
+        await WithReservedMemoryAsync(request, () => RespondWithVersionsAsync(request, table, key));
     }
 
     /// <summary>
     /// Reserves memory before rows are read: enough for a page, plus a last row with two large versions. The
     /// reservation is at most half of the pool, which range reads use too.
     /// </summary>
-    private static async ValueTask WithRoomAsync(RequestContext request, Func<ValueTask> answer)
+    private static async ValueTask WithReservedMemoryAsync(RequestContext request, Func<ValueTask> response)
     {
         var pool = request.Node.Budgets.WaitingRows;
-        var bytes = Math.Min(MostBytes + (2L * request.Node.Options.MaxValue), pool.Maximum / 2);
+        var bytes = Math.Min(MaxBytes + (2L * request.Node.Options.MaxValue), pool.Maximum / 2);
         using var memory = pool.Open(owner: "conflicts");
         try
         {
             using var deadline = request.StartDeadline();
-            using var left = deadline.EndWith(request.Aborted);
+            using var left = deadline.ExpireWith(request.Aborted);
             await memory.ResizeAsync(bytes, deadline.Token);
         }
         catch (OperationCanceledException)
         {
-            await request.RefuseAsync(Refusals.WaitingRows());
+            await request.RejectAsync(Rejections.WaitingRows());
             return;
         }
 
-        await answer();
+        await response();
     }
 
-    private static async ValueTask AnswerPageAsync(
+    private static async ValueTask RespondWithPageAsync(
         RequestContext request, Table table, byte[] prefix, byte[]? start, int limit)
     {
         // One row more than the limit is read. Its key is the start of the next page.
         var read = table.Definition.Leaderless is null
             ? ReadShared()
-            : await CopiedVersions.ListAsync(request, table, start, limit + 1);
+            : await LeaderlessConflicts.ListAsync(request, table, start, limit + 1);
         var found = read.TakeWhile(row => row.Key.AsSpan().StartsWith(prefix)).ToList();
         var count = 0;
 var bytes = 0L;
-        while (count < Math.Min(found.Count, limit) && bytes < MostBytes)
+        while (count < Math.Min(found.Count, limit) && bytes < MaxBytes)
         {
             bytes += found[count++].Length;
         }
 
-        await request.AnswerAsync(new Result.ConflictsListed(table, [.. found.Take(count)], count < found.Count ? found[count].Key : null));
+        await request.RespondAsync(new Result.ConflictsListed(table, [.. found.Take(count)], count < found.Count ? found[count].Key : null));
 
         IReadOnlyList<ShownConflict> ReadShared()
         {
@@ -100,14 +100,14 @@ var bytes = 0L;
         }
     }
 
-    private static async ValueTask AnswerSharedAsync(RequestContext request, Table table, byte[] key)
+    private static async ValueTask RespondWithVersionsAsync(RequestContext request, Table table, byte[] key)
     {
         using var rows = request.Node.Store.Read();
         var found = SharedConflicts.Read(rows, table, key, SiteNames.Read(rows, table.Name));
 var revision = rows.Position.Revision;
         await (found.Versions.Count > 0
-            ? request.AnswerAsync(new Result.VersionsFound(table, found, rows.Get(table.Name, key, revision)?.Revision))
-            : request.RefuseAsync(new Problem(ProblemCode.Absent, "there is no row of this key") { Revision = revision }));
+            ? request.RespondAsync(new Result.VersionsFound(table, found, rows.Get(table.Name, key, revision)?.Revision))
+            : request.RejectAsync(new Problem(ProblemCode.Absent, "there is no row of this key") { Revision = revision }));
     }
 
     private static Problem? Check(RequestContext request, string name, Table? table) 

@@ -18,8 +18,8 @@ internal static class SharedConflicts
     /// <param name="rows">A read view.</param>
     /// <param name="table">The table.</param>
     /// <param name="start">The first key; null to start at the beginning.</param>
-    /// <param name="most">The maximum number of items, including that last one; at least 2.</param>
-    public static IReadOnlyList<ShownConflict> Read(IRowReader rows, Table table, byte[]? start, int most)
+    /// <param name="max">The maximum number of items, including that last one; at least 2.</param>
+    public static IReadOnlyList<ShownConflict> Read(IRowReader rows, Table table, byte[]? start, int max)
     {
         var sites = SiteNames.Read(rows, table.Name);
         var keys = SharedRows.KeysOf(table.Name);
@@ -37,7 +37,7 @@ var bytes = 0L;
                 key = null;
 lost = [];
 bytes = bytes + found[^1].Length;
-                if (found.Count + 1 == most || bytes >= ConflictRequests.MostBytes)
+                if (found.Count + 1 == max || bytes >= ConflictRequests.MaxBytes)
                 {
                     return [.. found, new ShownConflict(record.Key.ToArray(), "", [])];
                 }
@@ -46,7 +46,7 @@ bytes = bytes + found[^1].Length;
             key ??= record.Key.ToArray();
             if (record.Versions.Newest is { } version)
             {
-                lost.Add(Show(version, VersionState.Lost, sites));
+                lost.Add(ToView(version, VersionState.Lost, sites));
             }
         }
 
@@ -66,15 +66,15 @@ bytes = bytes + found[^1].Length;
         var versions = SharedRows.Read(rows, table.Name, key, rows.Position.Revision, table.Definition.Sharing.Base).Versions;
         var isOpen = versions.Versions.Length > 1;
         // A list of conflicts omits the winning version, unless the conflict is still open.
-        var standing = isOpen || lost is null ? versions.Versions : [];
+        var live = isOpen || lost is null ? versions.Versions : [];
         return new ShownConflict(key, ContextToken.Write(versions.Seen, SharedRows.KeyOf(table.Name, key)),
         [
-            .. standing.Select(version => Show(version, isOpen ? VersionState.Open : VersionState.Current, sites)),
+            .. live.Select(version => ToView(version, isOpen ? VersionState.Open : VersionState.Current, sites)),
             .. Enumerable.Reverse(lost ?? []),
         ]);
     }
 
-    private static ShownVersion Show(RowVersion version, VersionState state, SiteNames sites)
+    private static ShownVersion ToView(RowVersion version, VersionState state, SiteNames sites)
     {
         var stamp = version.Stamp;
 var value = version.IsDelete ? (ReadOnlyMemory<byte>?)null : version.Content;

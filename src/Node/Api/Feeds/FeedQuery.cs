@@ -20,7 +20,7 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
     public Problem? Check(RequestContext request, out long revision)
     {
         revision = 0;
-        if (request.Caller is { } caller && (caller.Require(Right.Read) ?? RequestAccess.OfFeed(caller, Filter.TableName, Filter.Prefix)) is { } forbidden)
+        if (request.Caller is { } caller && (caller.Require(Right.Read) ?? RequestAccess.CheckFeed(caller, Filter.TableName, Filter.Prefix)) is { } forbidden)
         {
             return forbidden;
         }
@@ -66,7 +66,7 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
             return null;
         }
 
-        if (await node.Gate.ConfirmAsync(deadline.Token) != Passage.Open || node.Store.Applied.Revision >= seen)
+        if (await node.Gate.ConfirmAsync(deadline.Token) != ReadGateResult.Open || node.Store.Applied.Revision >= seen)
         {
             return null;
         }

@@ -13,35 +13,35 @@ namespace RaftCluster.Node.Api;
 internal static class PlacementRequests
 {
     /// <summary>Responds with a table's placement. If no leader can confirm it, this node's view is used.</summary>
-    public static async ValueTask ReportAsync(RequestContext request, string name, bool showsLayout)
+    public static async ValueTask ReportAsync(RequestContext request, string name, bool includesLayout)
     {
-        var problem = RequestAccess.OfRole(request, Right.Read);
+        var problem = RequestAccess.CheckRight(request, Right.Read);
         var table = problem is null ? await RequestRouter.FindNewestAsync(request, name) : null;
-        problem ??= Refuse(name, table);
+        problem ??= CheckPlaced(name, table);
         var report = problem is null
             ? await request.Node.Leaderless!.Placement.ReportAsync(table!, request.Aborted)
             : null;
-        await request.AnswerAsync(report is not null
-            ? new Result.PlacementFound(report, showsLayout)
+        await request.RespondAsync(report is not null
+            ? new Result.PlacementFound(report, includesLayout)
             : new Result.Refused(problem ?? TableChecks.Absent(name)));
     }
 
     /// <summary>Responds with the owners of a row's partition, as this node knows them.</summary>
     public static async ValueTask LocateAsync(RequestContext request, string name, byte[] key)
     {
-        var problem = RequestAccess.OfKeys(request, TouchedKeys.Row(name, key, writes: false));
+        var problem = RequestAccess.CheckKeys(request, TouchedKeys.Row(name, key, writes: false));
         var table = problem is null
             ? RequestRouter.Leaderless(request.Node, name) ?? await RequestRouter.FindNewestAsync(request, name)
             : null;
-        problem ??= Refuse(name, table);
-        await request.AnswerAsync(problem is null && request.Node.Leaderless!.Placement.Locate(table!, key) is { } found
+        problem ??= CheckPlaced(name, table);
+        await request.RespondAsync(problem is null && request.Node.Leaderless!.Placement.Locate(table!, key) is { } found
             ? new Result.HoldersFound(found.Partition, found.Layout, found.StandIns)
             : new Result.Refused(problem ?? TableChecks.Absent(name)));
     }
 
     /// <summary>Sets a member's zone or weight, on the leader.</summary>
     public static ValueTask SetMemberAsync(RequestContext request, string id, string? zone, int? weight, byte[] body) =>
-        AtLeaderAsync(request, body, async (placement, cancellation) =>
+        RunOnLeaderAsync(request, body, async (placement, cancellation) =>
         {
             if (ClusterRequests.MemberOf(request.Node, id) is null)
             {
@@ -49,7 +49,7 @@ internal static class PlacementRequests
                     new Problem(ProblemCode.NoSuchMember, $"{id} is no member; nothing was done"));
             }
 
-            if (weight is { } stated && placement.RefuseWeight(id, stated) is { } why)
+            if (weight is { } stated && placement.RejectWeight(id, stated) is { } why)
             {
                 return new Result.Refused(
                     new Problem(ProblemCode.WouldLoseQuorum, $"{why}; nothing was done", "weight"));
@@ -60,7 +60,7 @@ internal static class PlacementRequests
         });
 
     /// <summary>Pauses or resumes partition moves, on the leader.</summary>
-    public static ValueTask PauseAsync(RequestContext request, bool isPaused, byte[] body) => AtLeaderAsync(
+    public static ValueTask PauseAsync(RequestContext request, bool isPaused, byte[] body) => RunOnLeaderAsync(
         request,
         body,
         async (placement, cancellation) =>
@@ -69,12 +69,12 @@ internal static class PlacementRequests
     /// <summary>
     /// Accepts the loss of unreachable disks: the leader continues with those that respond, and then compares them.
     /// </summary>
-    public static ValueTask AcceptLossAsync(RequestContext request, Table table) => AtLeaderAsync(
+    public static ValueTask AcceptLossAsync(RequestContext request, Table table) => RunOnLeaderAsync(
         request,
         body: [],
         async (placement, _) => await placement.AcceptLossAsync(table, request.Aborted)
             ? new Result.CopiesCompared(
-                table.Name, await request.Node.Leaderless!.Survey.CompareAsync(table, request.Aborted))
+                table.Name, await request.Node.Leaderless!.Admin.CompareAsync(table, request.Aborted))
             : new Result.Refused(
                 new Problem(ProblemCode.NoLeader, "the leader could not commit the new owners: retry")
                 {
@@ -86,20 +86,20 @@ internal static class PlacementRequests
     {
         var rows = new List<KeptRow>();
         ReadOnlySpan<byte> rest = body;
-        while (CopyDump.TakeFirst(ref rest) is { } row)
+        while (ReplicaDump.ReadNext(ref rest) is { } row)
         {
             rows.Add(row);
         }
 
         if (!rest.IsEmpty || rows.Count == 0)
         {
-            return request.RefuseAsync(
+            return request.RejectAsync(
                 Problem.Malformed("body", "the body is rows of a backup, as 'raftctl backup load' sends them"));
         }
 
-        return AtLeaderAsync(request, body, async (placement, cancellation) =>
+        return RunOnLeaderAsync(request, body, async (placement, cancellation) =>
         {
-            if (placement.RefuseBackup(rows) is { } why)
+            if (placement.RejectBackup(rows) is { } why)
             {
                 return new Result.Refused(Problem.Malformed("body", $"{why}; nothing was loaded"));
             }
@@ -114,17 +114,17 @@ internal static class PlacementRequests
         });
     }
 
-    private static ValueTask AtLeaderAsync(
+    private static ValueTask RunOnLeaderAsync(
         RequestContext request, byte[] body, Func<Placement, CancellationToken, Task<Result?>> decide)
     {
-        var problem = RequestAccess.OfRole(request, Right.Admin) ?? (request.Node.Leaderless is null
+        var problem = RequestAccess.CheckRight(request, Right.Admin) ?? (request.Node.Leaderless is null
             ? new Problem(ProblemCode.NotSupported, "this node serves no tables without a leader")
             : null);
-        return problem is not null ? request.RefuseAsync(problem) : LeaderPath.RunAsync(
+        return problem is not null ? request.RejectAsync(problem) : LeaderPath.RunAsync(
             request,
             async (_, cancellation) =>
                 // A new leader may not yet have applied what its predecessor acknowledged.
-                await request.Node.Gate.ConfirmAsync(cancellation) == Passage.Open
+                await request.Node.Gate.ConfirmAsync(cancellation) == ReadGateResult.Open
                     ? await decide(request.Node.Leaderless!.Placement, cancellation)
                     : null,
             body);
@@ -134,10 +134,10 @@ internal static class PlacementRequests
     {
         null or Proposal.Done => done,
         Proposal.NotLeader => null,
-        _ => new Result.Refused(Refusals.OfProposal(proposal, isRepeatable: true)!),
+        _ => new Result.Refused(Rejections.OfProposal(proposal, isRetryable: true)!),
     };
 
-    private static Problem? Refuse(string name, Table? table) => table switch
+    private static Problem? CheckPlaced(string name, Table? table) => table switch
     {
         null => TableChecks.Absent(name),
         { Definition.Leaderless.Partitions: > 0 } => null,

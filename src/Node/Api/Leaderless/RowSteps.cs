@@ -38,7 +38,7 @@ internal static class RowSteps
         {
             if (Read(definition, new ObjectReader(item), out var step) is { } fault)
             {
-                return fault.In(Places.Item("", steps.Count));
+                return fault.In(JsonPaths.Item("", steps.Count));
             }
 
             steps.Add(step);
@@ -51,9 +51,9 @@ internal static class RowSteps
     public static Fault? Check(TableDefinition definition, RowStep step)
     {
         var rule = step.Kind == StepKind.Add ? ColumnRule.Sum : ColumnRule.Set;
-        if (!definition.IsFree && definition.PlaceOf(step.Column) < 0)
+        if (!definition.IsFree && definition.IndexOf(step.Column) < 0)
         {
-            return definition.Unknown(step.Column) with { Place = "column" };
+            return definition.UnknownColumn(step.Column) with { Path = "column" };
         }
 
         if (definition.Forms.GetValueOrDefault(step.Column).Rule != rule)
@@ -64,7 +64,7 @@ internal static class RowSteps
                 + $"other's changes");
         }
 
-        return rule != ColumnRule.Sum || SumParts.Takes(step.Json.Span)
+        return rule != ColumnRule.Sum || SumParts.IsWithinLimits(step.Json.Span)
             ? null
             : new Fault("by", "is a number with at most 1,000 digits before and after the point");
     }
@@ -108,7 +108,7 @@ internal static class RowSteps
 
         var kind = (StepKind)at;
         var column = kind == StepKind.Patch ? "" : reader.Text("column");
-        var value = kind == StepKind.Add ? reader.Take("by") : reader.Required("value");
+        var value = kind == StepKind.Add ? reader.Optional("by") : reader.Required("value");
         reader.End();
         if (reader.Fault is not null || column is null)
         {

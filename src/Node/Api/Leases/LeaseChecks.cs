@@ -7,15 +7,15 @@ namespace RaftCluster.Node.Api;
 /// <summary>Validates requests about leases and locks, and builds their errors.</summary>
 internal static class LeaseChecks
 {
-    public static readonly TimeSpan LongestTtl = TimeSpan.FromHours(24);
-    public static readonly TimeSpan ShortestTtl = TimeSpan.FromMilliseconds(100);
+    public static readonly TimeSpan MaxTtl = TimeSpan.FromHours(24);
+    public static readonly TimeSpan MinTtl = TimeSpan.FromMilliseconds(100);
 
     /// <summary>As long as in a table without a leader, so that any row can be imported into any table.</summary>
     public static readonly TimeSpan MaxRowTtl = TimeSpan.FromDays(365);
 
     /// <summary>Reads how long a lease lasts without a keep-alive.</summary>
     /// <returns>The error; null if the text is valid.</returns>
-    public static Problem? ReadTtl(string text, out long milliseconds) => ReadTtl(text, LongestTtl, out milliseconds);
+    public static Problem? ReadTtl(string text, out long milliseconds) => ReadTtl(text, MaxTtl, out milliseconds);
 
     /// <summary>Reads how long a row lives.</summary>
     /// <returns>The error; null if the text is valid.</returns>
@@ -26,13 +26,13 @@ internal static class LeaseChecks
         milliseconds = 0;
         if (!Duration.TryParse(text, out var ttl))
         {
-            return Problem.Malformed("ttl", $"ttl is no time: {Duration.Form}");
+            return Problem.Malformed("ttl", $"ttl is no time: {Duration.Syntax}");
         }
 
         milliseconds = (long)ttl.TotalMilliseconds;
-        return ttl >= ShortestTtl && ttl <= max
+        return ttl >= MinTtl && ttl <= max
             ? null
-            : Problem.Malformed("ttl", $"ttl is {Duration.Format(ShortestTtl)} to {Duration.Format(max)}");
+            : Problem.Malformed("ttl", $"ttl is {Duration.Format(MinTtl)} to {Duration.Format(max)}");
     }
 
     /// <summary>Checks an owner's name.</summary>

@@ -13,8 +13,8 @@ internal sealed class LeaseEnd(long id) : Write
 
     /// <summary>Checks access to the lease here, because the leader catches up before it rejects a write.</summary>
     public override Plan Prepare(RequestContext request) =>
-        RequestAccess.OfLeaseEnd(request, id) is { } problem
-            ? Plan.Refuse(problem)
+        RequestAccess.CheckLeaseEnd(request, id) is { } problem
+            ? Plan.Reject(problem)
             : Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([id], Term: 0))));
 
     /// <inheritdoc/>

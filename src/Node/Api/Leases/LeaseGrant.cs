@@ -8,26 +8,26 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal sealed class LeaseGrant(Operation.GrantLease grant) : Write
 {
-    private bool _isOlder;
+    private bool _usesOlderFormat;
 
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) => caller.Require(Right.Write);
 
     /// <inheritdoc/>
     public override Plan Prepare(RequestContext request) =>
-        request.Node.MemoryForWrites.RefuseLease(request) is { } full
-            ? Plan.Refuse(full)
-            : Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(_isOlder ? grant with { On = [] } : grant)));
+        request.Node.WriteMemoryLimits.RejectLease(request) is { } full
+            ? Plan.Reject(full)
+            : Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(_usesOlderFormat ? grant with { On = [] } : grant)));
 
     /// <inheritdoc/>
-    public override bool TryOlder()
+    public override bool TryUseOlderFormat()
     {
-        if (_isOlder)
+        if (_usesOlderFormat)
         {
             return false;
         }
 
-        _isOlder = true;
+        _usesOlderFormat = true;
         return true;
     }
 

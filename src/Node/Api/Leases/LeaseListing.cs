@@ -11,10 +11,10 @@ internal readonly record struct ListedLease(long Id, long TtlMs, long RemainingM
 internal static class LeaseListing
 {
     /// <summary>The maximum number of leases on a page.</summary>
-    public const int MostAtOnce = 1000;
+    public const int MaxPageSize = 1000;
 
     /// <summary>The maximum number of ids in one request, so that they fit into its request line.</summary>
-    public const int MostIds = 250;
+    public const int MaxIds = 250;
 
     /// <summary>
     /// Responds with a page of leases from <paramref name="start"/> on, in the order of the ids as text.
@@ -26,7 +26,7 @@ internal static class LeaseListing
     /// Responds with the remaining times of the given leases. Leadership is not confirmed with a majority: if another
     /// node leads by now, it has given each lease more time than this one reports.
     /// </summary>
-    public static ValueTask SomeAsync(RequestContext request, IReadOnlyCollection<long> ids) =>
+    public static ValueTask ByIdsAsync(RequestContext request, IReadOnlyCollection<long> ids) =>
         RunAsync(request, async (request, cancellation) =>
             await request.Node.Leases.LeadsAsync(cancellation) ? Find(request.Node, ids) : null);
 
@@ -43,7 +43,7 @@ internal static class LeaseListing
         RequestContext request, long? start, int limit, CancellationToken cancellation)
     {
         // No lease has the id 0. Looking it up only confirms that this node leads.
-        if (await request.Node.Leases.LookAsync(0, cancellation) is LeaseAnswer.NotLeader)
+        if (await request.Node.Leases.GetAsync(0, cancellation) is LeaseAnswer.NotLeader)
         {
             return null;
         }
@@ -61,8 +61,8 @@ internal static class LeaseListing
     private static ValueTask RunAsync(
         RequestContext request, Func<RequestContext, CancellationToken, ValueTask<Result?>> decide) =>
         request.Caller is { } caller
-        && (caller.Require(Right.Read) ?? RequestAccess.OfLeaseList(caller)) is { } forbidden
-            ? request.RefuseAsync(forbidden)
+        && (caller.Require(Right.Read) ?? RequestAccess.CheckLeaseList(caller)) is { } forbidden
+            ? request.RejectAsync(forbidden)
             : LeaderPath.RunAsync(request, decide);
 
     private static ListedLease Listed(NodeServices node, Row row)

@@ -12,73 +12,73 @@ namespace RaftCluster.Node.Api;
 internal static class LeaseRequests
 {
     /// <summary>The maximum number of a lease's rows that are listed.</summary>
-    public const int MostRows = 1000;
+    public const int MaxRows = 1000;
 
     /// <summary>Renews a lease for its full TTL, counted from before the request reached the leader.</summary>
     public static ValueTask KeepAliveAsync(RequestContext request, long id) =>
-        RequestAccess.OfLeaseUse(request, LeaseUse.Renew, id) is { } forbidden
-            ? request.RefuseAsync(forbidden)
-            : LeaderPath.RunAsync(request, (request, cancellation) => KeepAsync(request, id, cancellation));
+        RequestAccess.CheckLeaseUse(request, LeaseUse.Renew, id) is { } forbidden
+            ? request.RejectAsync(forbidden)
+            : LeaderPath.RunAsync(request, (request, cancellation) => KeepAliveOnLeaderAsync(request, id, cancellation));
 
     /// <summary>Reads a lease, its remaining time and its rows.</summary>
     public static ValueTask ReadAsync(RequestContext request, long id) =>
         request.Caller?.Require(Permissions.Read) is { } forbidden
-            ? request.RefuseAsync(forbidden)
-            : LeaderPath.RunAsync(request, async (request, cancellation) => Found(request, id, await request.Node.Leases.LookAsync(id, cancellation)));
+            ? request.RejectAsync(forbidden)
+            : LeaderPath.RunAsync(request, async (request, cancellation) => ReadResult(request, id, await request.Node.Leases.GetAsync(id, cancellation)));
 
     /// <summary>Renews a lease on the leader, and moves the deadline of its shared rows at all sites.</summary>
     public static async ValueTask<LeaseAnswer> RenewAsync(NodeServices node, long id, CancellationToken cancellation)
     {
-        var answer = await node.Leases.KeepAliveAsync(id, cancellation);
-        if (answer is LeaseAnswer.Alive && node.Sites is { } sites && !await sites.WaitForNameAsync(cancellation))
+        var response = await node.Leases.KeepAliveAsync(id, cancellation);
+        if (response is LeaseAnswer.Alive && node.Sites is { } sites && !await sites.WaitForNameAsync(cancellation))
         {
             return new LeaseAnswer.NotLeader();
         }
 
-        if (answer is not LeaseAnswer.Alive
+        if (response is not LeaseAnswer.Alive
             || SharedLeases.RenewalOf(node.Store, node.Definitions, id) is not { } entry)
         {
-            return answer;
+            return response;
         }
 
         return await node.Consensus.ProposeAsync(entry, Durability.Quorum, cancellation) switch
         {
-            Proposal.Done => answer,
-            Proposal.NoRoom full => new LeaseAnswer.NoRoom(RoomForWrites.RefusalOf(full).Detail),
+            Proposal.Done => response,
+            Proposal.NoRoom full => new LeaseAnswer.NoRoom(DiskSpaceChecks.RejectionOf(full).Detail),
             _ => new LeaseAnswer.NotLeader(),
         };
     }
 
     /// <summary>The error for a keep-alive that can't be stored because the disk is full.</summary>
-    public static Result Refuse(LeaseAnswer.NoRoom full) =>
+    public static Result Reject(LeaseAnswer.NoRoom full) =>
         new Result.Refused(new Problem(ProblemCode.DiskFull, full.Why) { Retryable = true });
 
-    private static async ValueTask<Result?> KeepAsync(
+    private static async ValueTask<Result?> KeepAliveOnLeaderAsync(
         RequestContext request, long id, CancellationToken cancellation) =>
-        Kept(request, id, await RenewAsync(request.Node, id, cancellation));
+        KeepAliveResult(request, id, await RenewAsync(request.Node, id, cancellation));
 
-    private static Result? Kept(RequestContext request, long id, LeaseAnswer answer)
+    private static Result? KeepAliveResult(RequestContext request, long id, LeaseAnswer response)
     {
-        request.IsFresh = answer is not LeaseAnswer.NotLeader;
-        return answer switch
+        request.IsFresh = response is not LeaseAnswer.NotLeader;
+        return response switch
         {
             LeaseAnswer.NotLeader => null,
-            LeaseAnswer.Alive alive => new Result.LeaseKept(id, alive.Term, alive.Remaining),
-            LeaseAnswer.NoRoom full => Refuse(full),
+            LeaseAnswer.Alive alive => new Result.LeaseKept(id, alive.Ttl, alive.Remaining),
+            LeaseAnswer.NoRoom full => Reject(full),
             LeaseAnswer.Ending => new Result.Refused(LeaseChecks.Absent(id, "its time was over, and its end is under way")),
             _ => new Result.Refused(LeaseChecks.Absent(id)),
         };
     }
 
-    private static Result? Found(RequestContext request, long id, LeaseAnswer answer)
+    private static Result? ReadResult(RequestContext request, long id, LeaseAnswer response)
     {
-        if (answer is LeaseAnswer.NotLeader)
+        if (response is LeaseAnswer.NotLeader)
         {
             return null;
         }
 
         request.IsFresh = true;
-        if (RequestAccess.OfLeaseUse(request, LeaseUse.Read, id) is { } forbidden)
+        if (RequestAccess.CheckLeaseUse(request, LeaseUse.Read, id) is { } forbidden)
         {
             return new Result.Refused(forbidden);
         }
@@ -87,14 +87,14 @@ internal static class LeaseRequests
         var position = view.Position;
 var key = LeaseRecord.KeyOf(id);
         // A lease whose end is only proposed is still there.
-        if (answer is LeaseAnswer.Absent || view.Get(SystemTables.Leases, key, position.Revision) is not { } row)
+        if (response is LeaseAnswer.Absent || view.Get(SystemTables.Leases, key, position.Revision) is not { } row)
         {
             return new Result.Refused(LeaseChecks.Absent(id) with { Revision = position.Revision });
         }
 
-        var rows = view.RowsOfLease(id).Where(own => RequestAccess.ShowsOfLease(request, own))
-            .Take(MostRows + 1).ToList();
-        var remaining = (answer as LeaseAnswer.Alive)?.Remaining ?? TimeSpan.Zero;
-        return new Result.LeaseFound(position.Revision, id, LeaseRecord.Read(row.Value.Span), remaining, [.. rows.Take(MostRows)], rows.Count > MostRows);
+        var rows = view.RowsOfLease(id).Where(leased => RequestAccess.MayListLeaseRow(request, leased))
+            .Take(MaxRows + 1).ToList();
+        var remaining = (response as LeaseAnswer.Alive)?.Remaining ?? TimeSpan.Zero;
+        return new Result.LeaseFound(position.Revision, id, LeaseRecord.Read(row.Value.Span), remaining, [.. rows.Take(MaxRows)], rows.Count > MaxRows);
     }
 }

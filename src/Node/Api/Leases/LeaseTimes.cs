@@ -17,18 +17,18 @@ internal delegate ValueTask<byte[]> LeaseSource(Member leader, long[] ids, Cance
 /// </summary>
 internal sealed class LeaseTimes
 {
-    private const int MostKept = 10_000;
+    private const int MaxCached = 10_000;
 
     /// <summary>
     /// For reads that may be stale: how long a response is cached, and how long a leader that did not respond is not
     /// queried again.
     /// </summary>
-    private static readonly TimeSpan _keep = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _cacheLifetime = TimeSpan.FromSeconds(1);
 
-    private static readonly TimeSpan _limit = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan _limitOfStale = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _staleReadTimeout = TimeSpan.FromMilliseconds(250);
 
-    private readonly ConcurrentDictionary<long, (long Ms, long At)> _kept = new();
+    private readonly ConcurrentDictionary<long, (long Ms, long At)> _cache = new();
     private volatile Silence? _silence;
 
     /// <summary>
@@ -38,40 +38,40 @@ internal sealed class LeaseTimes
     /// <param name="ids">The leases.</param>
     /// <param name="revision">A revision by which all of them were created.</param>
     /// <param name="source">Queries the leader.</param>
-    public async ValueTask<Dictionary<long, long>> OfAsync(
+    public async ValueTask<Dictionary<long, long>> GetAsync(
         RequestContext request, IEnumerable<long> ids, long revision, LeaseSource source)
     {
         var node = request.Node;
-        if (OfLeader(node, ids, revision) is { } counted)
+        if (GetIfLeader(node, ids, revision) is { } counted)
         {
             return counted;
         }
 
         var times = new Dictionary<long, long>();
-var wanted = ids.ToHashSet();
+var needed = ids.ToHashSet();
         var mayBeStale = request.Options.Consistency != ReadConsistency.Linearizable;
         if (mayBeStale)
         {
-            wanted.RemoveWhere(id => Kept(node.Time, id) is { } left && times.TryAdd(id, left));
+            needed.RemoveWhere(id => FindCached(node.Time, id) is { } left && times.TryAdd(id, left));
         }
 
-        if (wanted.Count > 0 && node.Consensus.Leadership.Leader is { } leader
+        if (needed.Count > 0 && node.Consensus.Leadership.Leader is { } leader
             && !(mayBeStale && IsSilent(node.Time, leader)))
         {
-            var begun = node.Time.GetTimestamp();
-            var limit = mayBeStale ? _limitOfStale : _limit;
-            foreach (var (asked, answer) in await AskAsync(node.Time, leader, wanted, limit, source))
+            var started = node.Time.GetTimestamp();
+            var limit = mayBeStale ? _staleReadTimeout : _timeout;
+            foreach (var (requested, response) in await QueryLeaderAsync(node.Time, leader, needed, limit, source))
             {
-                Note(times, asked, revision, answer);
-                Keep(answer, begun);
+                AddTimes(times, requested, revision, response);
+                AddToCache(response, started);
             }
         }
 
         return times;
     }
 
-    /// <summary>Like <see cref="OfAsync"/>, but from local state only; null when this node does not lead.</summary>
-    public static Dictionary<long, long>? OfLeader(NodeServices node, IEnumerable<long> ids, long revision)
+    /// <summary>Like <see cref="GetAsync"/>, but from local state only; null when this node does not lead.</summary>
+    public static Dictionary<long, long>? GetIfLeader(NodeServices node, IEnumerable<long> ids, long revision)
     {
         if (node.Consensus.Leadership.Role != Role.Leader)
         {
@@ -79,8 +79,8 @@ var wanted = ids.ToHashSet();
         }
 
         var times = new Dictionary<long, long>();
-var wanted = ids.ToHashSet();
-        Note(times, wanted, revision, LeaseListing.Find(node, wanted));
+var needed = ids.ToHashSet();
+        AddTimes(times, needed, revision, LeaseListing.Find(node, needed));
         return times;
     }
 
@@ -88,40 +88,40 @@ var wanted = ids.ToHashSet();
     /// Adds a response to <paramref name="times"/>. A lease that the leader does not list has ended, unless the leader
     /// has yet to apply its grant.
     /// </summary>
-    private static void Note(
-        Dictionary<long, long> times, IEnumerable<long> asked, long revision, Result.LeasesListed answer)
+    private static void AddTimes(
+        Dictionary<long, long> times, IEnumerable<long> requested, long revision, Result.LeasesListed response)
     {
-        foreach (var id in answer.Revision >= revision ? asked : [])
+        foreach (var id in response.Revision >= revision ? requested : [])
         {
             times[id] = 0;
         }
 
-        foreach (var lease in answer.Items)
+        foreach (var lease in response.Items)
         {
             times[lease.Id] = lease.RemainingMs;
         }
     }
 
-    private static Result.LeasesListed Read(byte[] answer)
+    private static Result.LeasesListed Read(byte[] response)
     {
-        using var json = JsonDocument.Parse(answer);
+        using var json = JsonDocument.Parse(response);
         var items = json.RootElement.GetProperty("items").EnumerateArray().Select(static item =>
             new ListedLease(
                 item.GetProperty("id").GetInt64(), TtlMs: 0, item.GetProperty("remainingMs").GetInt64(), Owner: null));
         return new Result.LeasesListed(json.RootElement.GetProperty("revision").GetInt64(), [.. items], Next: null);
     }
 
-    private async Task<(long[] Asked, Result.LeasesListed Answer)[]> AskAsync(
+    private async Task<(long[] Asked, Result.LeasesListed Answer)[]> QueryLeaderAsync(
         TimeProvider time, Member leader, HashSet<long> ids, TimeSpan limit, LeaseSource source)
     {
         using var end = new CancellationTokenSource(limit, time);
         try
         {
             return await Task.WhenAll(
-                ids.Chunk(LeaseListing.MostIds).Select(
-                    async some => (some, Read(await source(leader, some, end.Token)))));
+                ids.Chunk(LeaseListing.MaxIds).Select(
+                    async chunk => (chunk, Read(await source(leader, chunk, end.Token)))));
         }
-        catch (Exception silent) when (silent is OperationCanceledException or HttpRequestException
+        catch (Exception exception) when (exception is OperationCanceledException or HttpRequestException
             or SocketException or IOException or InvalidOperationException or JsonException or KeyNotFoundException)
         {
             // A leader of an earlier version rejects the request, which is also handled here.
@@ -131,24 +131,24 @@ var wanted = ids.ToHashSet();
     }
 
     private bool IsSilent(TimeProvider time, Member leader) =>
-        _silence is { } last && last.Leader == leader.Id && time.GetElapsedTime(last.At) < _keep;
+        _silence is { } last && last.Leader == leader.Id && time.GetElapsedTime(last.At) < _cacheLifetime;
 
-    private long? Kept(TimeProvider time, long id) =>
-        _kept.TryGetValue(id, out var kept) && time.GetElapsedTime(kept.At) is var age
-            && age < _keep && age.TotalMilliseconds < kept.Ms
-            ? kept.Ms - (long)age.TotalMilliseconds
+    private long? FindCached(TimeProvider time, long id) =>
+        _cache.TryGetValue(id, out var cached) && time.GetElapsedTime(cached.At) is var age
+            && age < _cacheLifetime && age.TotalMilliseconds < cached.Ms
+            ? cached.Ms - (long)age.TotalMilliseconds
             : null;
 
-    private void Keep(Result.LeasesListed answer, long at)
+    private void AddToCache(Result.LeasesListed response, long at)
     {
-        if (_kept.Count > MostKept)
+        if (_cache.Count > MaxCached)
         {
-            _kept.Clear();
+            _cache.Clear();
         }
 
-        foreach (var lease in answer.Items)
+        foreach (var lease in response.Items)
         {
-            _kept[lease.Id] = (lease.RemainingMs, at);
+            _cache[lease.Id] = (lease.RemainingMs, at);
         }
     }
 

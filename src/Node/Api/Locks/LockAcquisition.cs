@@ -5,7 +5,7 @@ namespace RaftCluster.Node.Api;
 
 /// <summary>
 /// Acquires a lock, or waits in its queue. One request can take several attempts, as when the leader changes: the
-/// caller runs the write again while <see cref="GoesOn"/> is true.
+/// caller runs the write again while <see cref="NeedsAnotherAttempt"/> is true.
 /// </summary>
 internal sealed class LockAcquisition : Write, IDisposable
 {
@@ -13,9 +13,9 @@ internal sealed class LockAcquisition : Write, IDisposable
     private readonly Operation.AcquireLock _acquire;
     private readonly TimeSpan _wait;
     private readonly TimeSpan _timeLimit;
-    private readonly long _begun;
+    private readonly long _startedAt;
     private LockVisits.Visit? _visit;
-    private long _seen;
+    private long _revisionAtPrepare;
 
     public LockAcquisition(RequestContext request, Operation.AcquireLock acquire, TimeSpan wait)
     {
@@ -23,28 +23,28 @@ internal sealed class LockAcquisition : Write, IDisposable
 _acquire = acquire;
 _wait = wait;
 _timeLimit = request.Options.Wait;
-        _begun = request.Node.Time.GetTimestamp();
+        _startedAt = request.Node.Time.GetTimestamp();
     }
 
     /// <summary>Whether the last attempt ended without a result, so that another is needed.</summary>
-    public bool GoesOn { get; private set; }
+    public bool NeedsAnotherAttempt { get; private set; }
 
     private NodeServices Node => _request.Node;
 
     private long GuardBytes =>
         _acquire.Guards.IsDefault ? 0 : _acquire.Guards.Sum(static guard => guard.Table.Length + guard.Prefix.Length);
 
-    private TimeSpan Elapsed => Node.Time.GetElapsedTime(_begun);
+    private TimeSpan Elapsed => Node.Time.GetElapsedTime(_startedAt);
 
     /// <summary>The remaining time of the whole request.</summary>
-    private TimeSpan Left => _timeLimit - Elapsed is { Ticks: > 0 } left ? left : TimeSpan.Zero;
+    private TimeSpan Remaining => _timeLimit - Elapsed is { Ticks: > 0 } left ? left : TimeSpan.Zero;
 
     /// <summary>Starts an attempt with the remaining time.</summary>
-    public void BeginTry() => (GoesOn, _request.IsReplayed, _request.Options.Wait) = (false, false, Left);
+    public void StartAttempt() => (NeedsAnotherAttempt, _request.IsReplayed, _request.Options.Wait) = (false, false, Remaining);
 
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
-        caller.Require(Right.Write) ?? RequestAccess.OfLock(caller, _acquire.Name, _acquire.Guards);
+        caller.Require(Right.Write) ?? RequestAccess.CheckLock(caller, _acquire.Name, _acquire.Guards);
 
     /// <inheritdoc/>
     public override async ValueTask<Decision> DecideAsync(
@@ -61,10 +61,10 @@ _timeLimit = request.Options.Wait;
     /// <inheritdoc/>
     public override Plan Prepare(RequestContext request)
     {
-        _seen = Node.Store.Applied.Revision;
-        var memory = Node.MemoryForWrites;
-        return (memory.RefuseGuards(Node.Store, _acquire) ?? memory.RefuseLease(request, _acquire.Name)) is { } full
-            ? Plan.Refuse(full)
+        _revisionAtPrepare = Node.Store.Applied.Revision;
+        var memory = Node.WriteMemoryLimits;
+        return (memory.RejectGuards(Node.Store, _acquire) ?? memory.RejectLease(request, _acquire.Name)) is { } full
+            ? Plan.Reject(full)
             : Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(_acquire)));
     }
 
@@ -73,7 +73,7 @@ _timeLimit = request.Options.Wait;
     /// Trying again is safe, because an owner acquires a lock only once. An owner that was rejected, or whose wait
     /// timed out, may get the lock now.
     /// </remarks>
-    protected override bool IsTriedAnew(Outcome first) => first is not Outcome.Transacted { Results: [OperationResult.LockHeld] };
+    protected override bool IgnoresReplay(Outcome first) => first is not Outcome.Transacted { Results: [OperationResult.LockHeld] };
 
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome)
@@ -84,7 +84,7 @@ _timeLimit = request.Options.Wait;
             case OperationResult.LockHeld held:
                 return new Result.Pending(ConfirmAsync(held, outcome.Revision));
             case OperationResult.LockTaken taken:
-                _visit?.Answered();
+                _visit?.Responded();
                 return new Result.Refused(LeaseChecks.Held(
                     taken.Holder,
                     taken.Fence,
@@ -109,9 +109,9 @@ _timeLimit = request.Options.Wait;
     {
         // Reserve some time to leave the queue and respond before the request times out.
         var reserve = TimeSpan.FromTicks(Math.Min(TimeSpan.TicksPerSecond / 2, _request.Options.Wait.Ticks / 4));
-        var own = _wait - Elapsed;
-var whole = _request.Options.Wait - reserve;
-        var left = own < whole ? own : whole;
+        var waitLeft = _wait - Elapsed;
+var requestLeft = _request.Options.Wait - reserve;
+        var left = waitLeft < requestLeft ? waitLeft : requestLeft;
         using var limit = new CancellationTokenSource(left > TimeSpan.Zero ? left : TimeSpan.Zero, Node.Time);
         using var expiry = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, _request.Aborted, Node.Health.Ending);
         try
@@ -122,13 +122,13 @@ var whole = _request.Options.Wait - reserve;
                     return Abandon(turn.Lease);
                 case LockTurn.Holds turn:
                     _request.IsFresh = true;
-                    return Held(new OperationResult.LockHeld(turn.Fence, turn.Lease, turn.Since), turn.Term, turn.Revision);
+                    return Held(new OperationResult.LockHeld(turn.Fence, turn.Lease, turn.Since), turn.Ttl, turn.Revision);
                 case LockTurn.Lost:
-                    _visit?.Answered();
+                    _visit?.Responded();
                     return new Result.Refused(LeaseChecks.Held(
                         queued.Holder, queued.Fence, queued.SinceMicros, Node.Store.Applied.Revision, "the position in the queue is gone: its lease has ended"));
                 default:
-                    return GoOn();
+                    return RetryOnNewLeader();
             }
         }
         catch (OperationCanceledException)
@@ -141,20 +141,20 @@ var whole = _request.Options.Wait - reserve;
     /// Handles a change of the leader. The owner keeps its position in the queue, and the request continues on the new
     /// leader.
     /// </summary>
-    private Result GoOn()
+    private Result RetryOnNewLeader()
     {
         if (_request.Options.IsForwarded)
         {
             return new Result.NotLeader();
         }
 
-        _request.MayBeDone = true;
-        return Again();
+        _request.MayBeApplied = true;
+        return Retry();
     }
 
-    private Result.Again Again()
+    private Result.Again Retry()
     {
-        GoesOn = true;
+        NeedsAnotherAttempt = true;
         return new Result.Again();
     }
 
@@ -168,7 +168,7 @@ var whole = _request.Options.Wait - reserve;
         if (Node.Health.Ending.IsCancellationRequested)
         {
             // The owner keeps its position as long as its lease lives, and continues to wait at another node.
-            _visit?.Answered();
+            _visit?.Responded();
             return new Result.Refused(new Problem(
                 ProblemCode.CommitTimeout, "this node stops; the owner keeps its position in the queue when it retries at another node under the same name")
             { Outcome = ProblemOutcome.Unknown, Retryable = true });
@@ -180,13 +180,13 @@ var whole = _request.Options.Wait - reserve;
             case LockExit.Holds holds:
                 return await ConfirmAsync(new OperationResult.LockHeld(holds.Fence, holds.Holder.Lease, holds.Holder.Since), holds.Revision);
             case LockExit.Left left:
-                _visit?.Answered();
+                _visit?.Responded();
                 _request.IsFresh = true;
                 return new Result.Refused(LeaseChecks.Held(
                     queued.Holder, queued.Fence, queued.SinceMicros, left.Revision, "the lock did not become free in time") with
                 { Retryable = true });
             default:
-                _visit?.Answered();
+                _visit?.Responded();
                 return new Result.Refused(new Problem(
                     ProblemCode.CommitTimeout,
                     "the wait timed out, but it is unknown whether the queue was left: the same owner may retry, or its lease ends")
@@ -202,35 +202,35 @@ var whole = _request.Options.Wait - reserve;
     {
         // A lease's id is the revision that created it. A stored outcome of an earlier request does not prove that the
         // lease is alive, not even on a leader that is behind.
-        if (!_request.IsReplayed && held.Lease == revision && held.Lease > _seen)
+        if (!_request.IsReplayed && held.Lease == revision && held.Lease > _revisionAtPrepare)
         {
             return _request.Aborted.IsCancellationRequested
                 ? Abandon(held.Lease)
                 : Held(held, TimeSpan.FromMilliseconds(_acquire.TtlMs), revision);
         }
 
-        using var deadline = Deadline.Start(Left, Node.Time);
-        var answer = await Node.Leases.KeepAliveAsync(held.Lease, deadline.Token);
-        if (answer is LeaseAnswer.Ending)
+        using var deadline = Deadline.Start(Remaining, Node.Time);
+        var response = await Node.Leases.KeepAliveAsync(held.Lease, deadline.Token);
+        if (response is LeaseAnswer.Ending)
         {
             // The lease has expired and is being ended. Wait for that, and then try again.
             await Node.Leases.WhenEnded(held.Lease).WaitAsync(deadline.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        switch (answer)
+        switch (response)
         {
             case LeaseAnswer.Alive alive:
-                return Held(held, alive.Term, revision);
+                return Held(held, alive.Ttl, revision);
             case LeaseAnswer.Absent when _request.IsReplayed:
-                return RefuseLost(held.Fence);
-            case var _ when deadline.IsOver:
+                return RejectLost(held.Fence);
+            case var _ when deadline.IsExpired:
                 return new Result.Refused(new Problem(
                     ProblemCode.CommitTimeout, "the node could not confirm in time that the lock is still held: the same owner may retry")
                 { Outcome = ProblemOutcome.Unknown, Retryable = true });
             case LeaseAnswer.NotLeader:
-                return GoOn();
+                return RetryOnNewLeader();
             default:
-                return Again();
+                return Retry();
         }
     }
 
@@ -242,15 +242,15 @@ var whole = _request.Options.Wait - reserve;
 
     private Result Held(OperationResult.LockHeld held, TimeSpan ttl, long revision)
     {
-        if (!_request.IsStillAdmitted)
+        if (!_request.IsStillAuthorized)
         {
             // The token lost its rights during the wait. The fence is not revealed, and the lock passes to the next
             // owner.
             _visit?.Abandoned(held.Lease);
-            return new Result.Refused(Authenticator.Over);
+            return new Result.Refused(Authenticator.NoLongerAuthorized);
         }
 
-        _visit?.Answered();
+        _visit?.Responded();
         return new Result.LockHeld(revision, _acquire.Name, _acquire.Owner, held, ttl);
     }
 
@@ -258,11 +258,11 @@ var whole = _request.Options.Wait - reserve;
     /// Rejects a retry whose lock was acquired under its idempotency key and has since been lost. One key acquires a
     /// lock only once.
     /// </summary>
-    private Result.Refused RefuseLost(long fence)
+    private Result.Refused RejectLost(long fence)
     {
-        _visit?.Answered();
+        _visit?.Responded();
         _request.IsReplayed = false;
-        var (row, revision) = Node.LockQueue.Look(_acquire.Name);
+        var (row, revision) = Node.LockQueue.Read(_acquire.Name);
         var lost = $"the lock was acquired under this key with fence {fence}, and it is no longer held with that fence; retry with another key";
         var problem = row?.Holder is { } holder
             ? LeaseChecks.Held(holder.Owner, row.Fence, holder.Since, revision, lost)

@@ -9,7 +9,7 @@ internal sealed class LockLookup(string name) : Lookup
 {
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
-        caller.Require(Right.Read) ?? RequestAccess.OfLock(caller, name, []);
+        caller.Require(Right.Read) ?? RequestAccess.CheckLock(caller, name, []);
 
     /// <inheritdoc/>
     protected override Result Find(RequestContext request, IRowReader view, long revision) =>
@@ -23,7 +23,7 @@ internal sealed class LockListing(byte[] prefix, byte[] start, int limit) : Look
 {
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
-        caller.Require(Right.Read) ?? RequestAccess.OfLocks(caller, prefix);
+        caller.Require(Right.Read) ?? RequestAccess.CheckLocks(caller, prefix);
 
     /// <inheritdoc/>
     protected override Result Find(RequestContext request, IRowReader view, long revision)

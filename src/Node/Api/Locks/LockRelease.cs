@@ -11,7 +11,7 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
 {
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
-        caller.Require(Right.Write) ?? RequestAccess.OfRelease(request, caller, release.Name, release.DropGuard);
+        caller.Require(Right.Write) ?? RequestAccess.CheckRelease(request, caller, release.Name, release.DropGuard);
 
     /// <inheritdoc/>
     public override async ValueTask<Decision> DecideAsync(
@@ -34,8 +34,8 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
                     Revision = outcome.Revision,
                 });
             case Outcome.Transacted { Results: [OperationResult.LockTaken] }
-                when PlaceAt(request, outcome.Revision) is { } place:
-                return new Result.Pending(LeaveAsync(request, place));
+                when FindWaiterAt(request, outcome.Revision) is { } queued:
+                return new Result.Pending(LeaveAsync(request, queued));
             case Outcome.Transacted { Results: [OperationResult.LockTaken taken] }:
                 return new Result.Refused(LeaseChecks.Held(
                     taken.Holder, taken.Fence, taken.SinceMicros, outcome.Revision, "the lock is held by another, or with another fence") with
@@ -49,12 +49,12 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
     /// Leaves the queue by ending the waiter's lease, which is also correct if the waiter has since been granted the
     /// lock. This is a separate entry, so that the release means the same to nodes of every version.
     /// </summary>
-    private async Task<Result> LeaveAsync(RequestContext request, LockWaiter place)
+    private async Task<Result> LeaveAsync(RequestContext request, LockWaiter queued)
     {
         using var deadline = request.StartDeadline();
-        var end = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([place.Lease], Term: 0)));
+        var end = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([queued.Lease], Term: 0)));
         request.Work = request.Node.LockVisits.BytesOfQueue(release.Name);
-        if (await request.Node.WriteTurns.ProposeAsync(request, end, deadline) is Proposal.Done done)
+        if (await request.Node.WriteThrottle.ProposeAsync(request, end, deadline) is Proposal.Done done)
         {
             return new Result.LockReleased(done.Outcome.Revision);
         }
@@ -69,7 +69,7 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
     /// <summary>
     /// Finds the owner in the queue as of the release's revision, so that a replayed release does not end a later wait.
     /// </summary>
-    private LockWaiter? PlaceAt(RequestContext request, long revision)
+    private LockWaiter? FindWaiterAt(RequestContext request, long revision)
     {
         if (release is not { Owner: { } owner, Fence: 0, DropGuard: false })
         {
@@ -77,8 +77,8 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
         }
 
         using var view = request.Node.Store.Read();
-        var isKept = revision >= view.OldestRevision && revision <= view.Position.Revision;
-        return isKept && view.Get(SystemTables.Locks, Encoding.UTF8.GetBytes(release.Name), revision) is { } row
+        var isRetained = revision >= view.OldestRevision && revision <= view.Position.Revision;
+        return isRetained && view.Get(SystemTables.Locks, Encoding.UTF8.GetBytes(release.Name), revision) is { } row
             ? LockRow.Read(row.Value.Span).Waiters.FirstOrDefault(waiter => waiter.Owner == owner)
             : null;
     }

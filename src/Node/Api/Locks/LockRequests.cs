@@ -8,19 +8,19 @@ namespace RaftCluster.Node.Api;
 /// <summary>Checks and runs a request for a lock.</summary>
 internal static class LockRequests
 {
-    public const int MostGuards = 16;
+    public const int MaxGuards = 16;
 
     /// <summary>Acquires a lock, or waits for it.</summary>
     public static async ValueTask AcquireAsync(RequestContext request, Operation.AcquireLock acquire, TimeSpan wait)
     {
-        request.IsRepeatable = true;
+        request.IsIdempotent = true;
         using var write = new LockAcquisition(request, acquire, wait);
         do
         {
-            write.BeginTry();
+            write.StartAttempt();
             await WritePath.RunAsync(request, write, body: default);
         }
-        while (write.GoesOn);
+        while (write.NeedsAnotherAttempt);
     }
 
     /// <summary>
@@ -44,9 +44,9 @@ internal static class LockRequests
             return TableChecks.NeedsLeader(table, "guard-table");
         }
 
-        if (prefixes.Count > MostGuards)
+        if (prefixes.Count > MaxGuards)
         {
-            return Problem.Malformed("guard", $"guard is specified more than {MostGuards} times");
+            return Problem.Malformed("guard", $"guard is specified more than {MaxGuards} times");
         }
 
         if (prefixes.FirstOrDefault(prefix => prefix.EndsWith('*')) is { } starred && !IsGuarded(node, name, table ?? TableNames.KeyValue, starred))
@@ -63,5 +63,5 @@ internal static class LockRequests
     /// Whether the lock already has this guard. An existing guard is accepted even if it ends in <c>*</c>.
     /// </summary>
     private static bool IsGuarded(NodeServices node, string name, string table, string prefix) =>
-        name.Length > 0 && node.LockQueue.Look(name).Row?.Guards.Contains(new Guard(table, prefix)) is true;
+        name.Length > 0 && node.LockQueue.Read(name).Row?.Guards.Contains(new Guard(table, prefix)) is true;
 }

@@ -41,24 +41,24 @@ internal abstract class ForwardedProposal
             return null;
         }
 
-        var answers = await request.Node.WriteTurns.ProposeToAsync(request, leader, transactions, deadline);
-        switch (answers)
+        var responses = await request.Node.WriteThrottle.ProposeToAsync(request, leader, transactions, deadline);
+        switch (responses)
         {
             case null:
                 return null;
-            case var none when Array.TrueForAll(none, answer => answer is Proposal.NotLeader):
+            case var none when Array.TrueForAll(none, response => response is Proposal.NotLeader):
                 return Forwarded.NothingDone;
-            case var lost when Array.TrueForAll(lost, answer => answer is Proposal.Unknown):
+            case var lost when Array.TrueForAll(lost, response => response is Proposal.Unknown):
                 return Forwarded.Unknown;
             default:
-                if (!await CanConcludeAsync(request, answers, deadline))
+                if (!await CanConcludeAsync(request, responses, deadline))
                 {
-                    request.HasOwnOutcome |= answers is [Proposal.Done { Outcome: not Outcome.Replayed }];
+                    request.HasOutcomeFromEarlierAttempt |= responses is [Proposal.Done { Outcome: not Outcome.Replayed }];
                     return null;
                 }
 
                 request.ForwardedTo = leader.Id;
-                await AnswerAsync(request, answers);
+                await RespondAsync(request, responses);
                 return Forwarded.Answered;
         }
     }
@@ -69,10 +69,10 @@ internal abstract class ForwardedProposal
     /// <summary>
     /// Whether this node can interpret the leader's responses. It may return false only if nothing was changed.
     /// </summary>
-    protected virtual ValueTask<bool> CanConcludeAsync(RequestContext request, Proposal[] answers, Deadline deadline) => new(true);
+    protected virtual ValueTask<bool> CanConcludeAsync(RequestContext request, Proposal[] responses, Deadline deadline) => new(true);
 
     /// <summary>Responds to the request.</summary>
     /// <param name="request">The request.</param>
-    /// <param name="answers">The result of each transaction.</param>
-    protected abstract ValueTask AnswerAsync(RequestContext request, Proposal[] answers);
+    /// <param name="responses">The result of each transaction.</param>
+    protected abstract ValueTask RespondAsync(RequestContext request, Proposal[] responses);
 }

@@ -10,33 +10,33 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal static class Forwarding
 {
-    private static readonly TimeSpan _shortestPause = TimeSpan.FromMilliseconds(5);
-    private static readonly TimeSpan _longestPause = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan _minBackoff = TimeSpan.FromMilliseconds(5);
+    private static readonly TimeSpan _maxBackoff = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
     /// With less time than this left there is no retry, because one that times out would turn "not applied" into
     /// "unknown".
     /// </summary>
-    private static readonly TimeSpan _leastForAnother = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan _minTimeForRetry = TimeSpan.FromMilliseconds(100);
 
-    private static readonly Result _answered = new Result.AnsweredElsewhere();
+    private static readonly Result _responded = new Result.AnsweredElsewhere();
 
     /// <summary>
     /// Like <see cref="TryAsync"/>, for a write. A write that another node forwarded is not forwarded again, but it
     /// waits if this node is about to lead.
     /// </summary>
     public static ValueTask<Result?> TryWriteAsync(
-        RequestContext request, ReadOnlyMemory<byte> body, Deadline deadline, int tries, bool isRefusedHere, ForwardedProposal proposal) =>
+        RequestContext request, ReadOnlyMemory<byte> body, Deadline deadline, int tries, bool isRejectedHere, ForwardedProposal proposal) =>
         request.Options.IsForwarded
-            ? RefuseUnlessElectedAsync(request, deadline)
-            : TryAsync(request, body, deadline, tries, isRefusedHere, proposal);
+            ? RejectUnlessElectedAsync(request, deadline)
+            : TryAsync(request, body, deadline, tries, isRejectedHere, proposal);
 
     /// <summary>Makes one attempt to have the leader respond.</summary>
     /// <param name="request">The request.</param>
     /// <param name="body">Its body.</param>
     /// <param name="deadline">How long it may take.</param>
     /// <param name="tries">The number of earlier attempts.</param>
-    /// <param name="isRefusedHere">
+    /// <param name="isRejectedHere">
     /// Whether this node was the leader when it tried the request, and did not accept it.
     /// </param>
     /// <param name="proposal">
@@ -44,27 +44,27 @@ internal static class Forwarding
     /// </param>
     /// <returns>The result; null if the caller should try again.</returns>
     public static async ValueTask<Result?> TryAsync(
-        RequestContext request, ReadOnlyMemory<byte> body, Deadline deadline, int tries, bool isRefusedHere, ForwardedProposal? proposal = null)
+        RequestContext request, ReadOnlyMemory<byte> body, Deadline deadline, int tries, bool isRejectedHere, ForwardedProposal? proposal = null)
     {
         var node = request.Node;
 
         // A waiting request is not forwarded once its client is gone, so without this check it would be retried until
         // its deadline.
-        var isAbandoned = request.IsRepeatable && request.Aborted.IsCancellationRequested;
+        var isAbandoned = request.IsIdempotent && request.Aborted.IsCancellationRequested;
         if (tries > 0 && (isAbandoned || node.Health.Ending.IsCancellationRequested))
         {
-            return new Result.Refused(TooLate(request));
+            return new Result.Refused(TimedOut(request));
         }
 
         try
         {
-            var finding = node.Consensus.WaitForLeaderAsync(deadline.Token);
-            var leader = finding.IsCompletedSuccessfully ? finding.Result : await finding.AsTask().WaitAsync(node.Health.Ending);
+            var leaderTask = node.Consensus.WaitForLeaderAsync(deadline.Token);
+            var leader = leaderTask.IsCompletedSuccessfully ? leaderTask.Result : await leaderTask.AsTask().WaitAsync(node.Health.Ending);
             if (leader.Id == node.Options.Node)
             {
                 // Either this node has just become the leader, and can retry at once; or it accepts nothing because it
                 // is transferring leadership.
-                return isRefusedHere || node.Consensus.Leadership.Role != Role.Leader ? await PauseAsync(request, leader, tries, deadline) : null;
+                return isRejectedHere || node.Consensus.Leadership.Role != Role.Leader ? await BackOffAsync(request, leader, tries, deadline) : null;
             }
 
             if (request.Options.NeverForward)
@@ -72,9 +72,9 @@ internal static class Forwarding
                 return new Result.Redirect(leader);
             }
 
-            if (tries > 0 && deadline.Left < _leastForAnother)
+            if (tries > 0 && deadline.Remaining < _minTimeForRetry)
             {
-                return new Result.Refused(TooLate(request));
+                return new Result.Refused(TimedOut(request));
             }
 
             var forwarded = (proposal is null ? null : await proposal.TryAsync(request, leader, deadline))
@@ -82,29 +82,29 @@ internal static class Forwarding
             node.Diagnosis.Metrics.Reads.Forwarded(forwarded);
             return forwarded switch
             {
-                Forwarded.Answered => _answered,
-                Forwarded.NothingDone => await PauseAsync(request, leader, tries, deadline),
+                Forwarded.Answered => _responded,
+                Forwarded.NothingDone => await BackOffAsync(request, leader, tries, deadline),
                 // In the remaining cases no response came, so the request is retried only if that is harmless.
-                _ when !request.MayChange => await PauseAsync(request, leader, tries, deadline),
-                _ when request.IsRepeatable && !request.Aborted.IsCancellationRequested => await AgainAsync(request, leader, tries, deadline),
-                _ when MayRepeatUnderKey(request, proposal, deadline) =>
-                    await AgainAsync(request, leader, tries, deadline),
+                _ when !request.MayChange => await BackOffAsync(request, leader, tries, deadline),
+                _ when request.IsIdempotent && !request.Aborted.IsCancellationRequested => await RetryInDoubtAsync(request, leader, tries, deadline),
+                _ when MayRetryWithKey(request, proposal, deadline) =>
+                    await RetryInDoubtAsync(request, leader, tries, deadline),
                 _ => new Result.Refused(new Problem(
                     ProblemCode.CommitTimeout, $"no response came from the leader, {leader.Id}, after the write was sent to it")
                 {
                     Outcome = ProblemOutcome.Unknown,
-                    Retryable = request.Options.IsRepeatable || request.HasKeys,
+                    Retryable = request.Options.IsRetryable || request.HasIdempotencyKeys,
                 }),
             };
         }
-        catch (OperationCanceledException) when (deadline.IsOver || node.Health.Ending.IsCancellationRequested)
+        catch (OperationCanceledException) when (deadline.IsExpired || node.Health.Ending.IsCancellationRequested)
         {
-            return new Result.Refused(TooLate(request));
+            return new Result.Refused(TimedOut(request));
         }
     }
 
     /// <summary>The error for a request that no leader responded to in time.</summary>
-    public static Problem TooLate(RequestContext request) => request.MayBeDone
+    public static Problem TimedOut(RequestContext request) => request.MayBeApplied
         ? new Problem(ProblemCode.CommitTimeout, "the leader did not respond in time; it may be done")
         {
             Outcome = ProblemOutcome.Unknown,
@@ -116,36 +116,36 @@ internal static class Forwarding
     private static async ValueTask<Forwarded> ForwardAsync(
         RequestContext request, Member leader, ReadOnlyMemory<byte> body, Deadline deadline)
     {
-        using var attempt = Deadline.Start(deadline.Left, request.Node.Time);
-        using var withRequest = attempt.EndWith(deadline.Token);
-        using var withLeader = attempt.EndWith(request.Node.Consensus.WhenReplaced(leader));
+        using var attempt = Deadline.Start(deadline.Remaining, request.Node.Time);
+        using var withRequest = attempt.ExpireWith(deadline.Token);
+        using var withLeader = attempt.ExpireWith(request.Node.Consensus.WhenReplaced(leader));
         return await request.ForwardAsync(leader, body, attempt);
     }
 
     /// <summary>
     /// Whether a write with an idempotency key may be sent once more. See <see cref="Write.IsInDoubt"/>.
     /// </summary>
-    private static bool MayRepeatUnderKey(RequestContext request, ForwardedProposal? proposal, Deadline deadline) =>
-        proposal is { IsSingleWrite: true } && request.Options.IsRepeatable && !request.MayBeDone
-        && !deadline.IsOver && !request.Aborted.IsCancellationRequested;
+    private static bool MayRetryWithKey(RequestContext request, ForwardedProposal? proposal, Deadline deadline) =>
+        proposal is { IsSingleWrite: true } && request.Options.IsRetryable && !request.MayBeApplied
+        && !deadline.IsExpired && !request.Aborted.IsCancellationRequested;
 
-    private static async ValueTask<Result?> RefuseUnlessElectedAsync(RequestContext request, Deadline deadline) =>
+    private static async ValueTask<Result?> RejectUnlessElectedAsync(RequestContext request, Deadline deadline) =>
         await request.Node.Consensus.LeadsSoonAsync(deadline.Token) ? null : new Result.NotLeader();
 
-    private static ValueTask<Result?> AgainAsync(RequestContext request, Member asked, int tries, Deadline deadline)
+    private static ValueTask<Result?> RetryInDoubtAsync(RequestContext request, Member triedLeader, int tries, Deadline deadline)
     {
-        request.MayBeDone = true;
-        return PauseAsync(request, asked, tries, deadline);
+        request.MayBeApplied = true;
+        return BackOffAsync(request, triedLeader, tries, deadline);
     }
 
     /// <summary>
     /// Backs off before a retry. This node's view of the leader lags briefly after a change, so it waits for news of
     /// another leader. The wait is limited, because the leader may be the right one and just not ready yet.
     /// </summary>
-    private static async ValueTask<Result?> PauseAsync(RequestContext request, Member asked, int tries, Deadline deadline)
+    private static async ValueTask<Result?> BackOffAsync(RequestContext request, Member triedLeader, int tries, Deadline deadline)
     {
-        var pause = Backoff.Of(tries, _shortestPause, _longestPause);
-        await request.Node.Consensus.WaitForChangeAsync(asked, pause, deadline.Token);
+        var pause = Backoff.Of(tries, _minBackoff, _maxBackoff);
+        await request.Node.Consensus.WaitForChangeAsync(triedLeader, pause, deadline.Token);
         return null;
     }
 }

@@ -14,11 +14,11 @@ internal static class LeaderPath
     /// Computes the result on a node that believes it leads. It returns null if the node turns out not to.
     /// </param>
     /// <param name="body">Its body, for the leader.</param>
-    /// <param name="isRepeatable">Whether it may be forwarded again when its outcome is unknown.</param>
+    /// <param name="isIdempotent">Whether it may be forwarded again when its outcome is unknown.</param>
     public static async ValueTask RunAsync(
-        RequestContext request, Func<RequestContext, CancellationToken, ValueTask<Result?>> decide, ReadOnlyMemory<byte> body = default, bool isRepeatable = true)
+        RequestContext request, Func<RequestContext, CancellationToken, ValueTask<Result?>> decide, ReadOnlyMemory<byte> body = default, bool isIdempotent = true)
     {
-        request.IsRepeatable = isRepeatable;
+        request.IsIdempotent = isIdempotent;
         using var deadline = request.StartDeadline();
         for (var tries = 0; ; tries++)
         {
@@ -26,10 +26,10 @@ internal static class LeaderPath
             var result = leads ? await decide(request, deadline.Token) : null;
             result ??= request.Options.IsForwarded
                 ? new Result.NotLeader()
-                : await Forwarding.TryAsync(request, body, deadline, tries, isRefusedHere: leads);
+                : await Forwarding.TryAsync(request, body, deadline, tries, isRejectedHere: leads);
             if (result is not null)
             {
-                await request.AnswerAsync(result);
+                await request.RespondAsync(result);
                 return;
             }
         }

@@ -29,7 +29,7 @@ internal static class ProposalPath
         var node = request.Node;
         var (_, tooLarge, isLarge) = removesMany
             ? await ExamineRemovalAsync(request, Plan.Propose(transaction), deadline)
-            : new Examined(default, node.MemoryForWrites.Refuse(request, transaction.Span, mayRemove: true), false);
+            : new Examined(default, node.WriteMemoryLimits.Reject(request, transaction.Span, mayRemove: true), false);
         if (tooLarge is not null)
         {
             return conclude(request, null, new Result.Refused(tooLarge));
@@ -43,49 +43,49 @@ internal static class ProposalPath
                 // The end of a lease may write shared rows.
                 if (node.Sites is { IsNamed: false } sites && !await sites.WaitForNameAsync(deadline.Token))
                 {
-                    return conclude(request, null, new Result.Refused(Forwarding.TooLate(request)));
+                    return conclude(request, null, new Result.Refused(Forwarding.TimedOut(request)));
                 }
 
-                if (RoomForWrites.Refuse(node, transaction.Span) is { } full)
+                if (DiskSpaceChecks.Reject(node, transaction.Span) is { } full)
                 {
                     return conclude(request, null, new Result.Refused(full));
                 }
 
                 var proposal = isLarge
-                    ? await node.MemoryForWrites.ProposeInTurnAsync(
+                    ? await node.WriteMemoryLimits.ProposeLargeRemovalAsync(
                         node, transaction, key: null, request.Options, deadline.Token)
-                    : await node.WriteTurns.ProposeAsync(request, transaction, deadline);
+                    : await node.WriteThrottle.ProposeAsync(request, transaction, deadline);
                 if (proposal is not Proposal.NotLeader)
                 {
                     return conclude(request, proposal, null);
                 }
             }
 
-            var alone = new ByItself(removesMany ? null : [transaction]);
+            var forwarded = new ForwardedTransaction(removesMany ? null : [transaction]);
             if (await Forwarding.TryWriteAsync(
-                request, body: default, deadline, tries, isRefusedHere: leads, alone) is { } result)
+                request, body: default, deadline, tries, isRejectedHere: leads, forwarded) is { } result)
             {
-                return conclude(request, alone.Answer, result);
+                return conclude(request, forwarded.Response, result);
             }
         }
     }
 
     private static ValueTask<Examined> ExamineRemovalAsync(RequestContext request, Plan plan, Deadline deadline) =>
-        WorkForWrites.ExamineRemovalAsync(
-            request, () => request.Node.MemoryForWrites.ExamineRemoval(request, plan), deadline);
+        WriteWorkLimits.ExamineRemovalAsync(
+            request, () => request.Node.WriteMemoryLimits.ExamineRemoval(request, plan), deadline);
 
     /// <summary>Forwards a transaction to the leader without its request.</summary>
-    private sealed class ByItself(ReadOnlyMemory<byte>[]? transactions) : ForwardedProposal
+    private sealed class ForwardedTransaction(ReadOnlyMemory<byte>[]? transactions) : ForwardedProposal
     {
-        public Proposal? Answer { get; private set; }
+        public Proposal? Response { get; private set; }
 
         protected override bool IsTraced => false;
 
         protected override IReadOnlyList<ReadOnlyMemory<byte>>? Transactions(RequestContext request) => transactions;
 
-        protected override ValueTask AnswerAsync(RequestContext request, Proposal[] answers)
+        protected override ValueTask RespondAsync(RequestContext request, Proposal[] responses)
         {
-            Answer = answers[0];
+            Response = responses[0];
             return default;
         }
     }

@@ -10,60 +10,60 @@ namespace RaftCluster.Node.Api;
 internal static class ReadPath
 {
     /// <summary>How long a follower waits for its own rows before it forwards the read to the leader.</summary>
-    private static readonly TimeSpan _ownTry = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _localWaitLimit = TimeSpan.FromSeconds(1);
 
     /// <summary>Runs a read and responds.</summary>
     public static ValueTask RunAsync(RequestContext request, GatedRead read)
     {
-        if (RequestAccess.Of(request, read) is { } forbidden)
+        if (RequestAccess.Check(request, read) is { } forbidden)
         {
-            return request.RefuseAsync(forbidden);
+            return request.RejectAsync(forbidden);
         }
 
         if (request.Options.IsForwarded && request.Node.Consensus.Leadership.Role != Role.Leader)
         {
-            return request.AnswerAsync(new Result.NotLeader());
+            return request.RespondAsync(new Result.NotLeader());
         }
 
         // The common case needs no deadline, and no state machine of its own.
-        return ReadAdmission.TryAtOnce(request, read) ? read.AnswerAsync(request, request.Node.Store.Read()) : RunInTimeAsync(request, read);
+        return ReadAdmission.TryAdmitImmediately(request, read) ? read.RespondAsync(request, request.Node.Store.Read()) : WaitAndRunAsync(request, read);
     }
 
-    private static async ValueTask RunInTimeAsync(RequestContext request, GatedRead read)
+    private static async ValueTask WaitAndRunAsync(RequestContext request, GatedRead read)
     {
         var node = request.Node;
 var options = request.Options;
         var mayForward = options.FallsBackToLeader && !options.IsForwarded;
-        var begun = node.Time.GetTimestamp();
+        var started = node.Time.GetTimestamp();
 var left = options.Wait;
         for (var tries = 0; ; tries++)
         {
             var follows = mayForward && node.Consensus.Leadership.Role != Role.Leader;
-            var passage = await ReadAdmission.OpenAsync(request, read, follows ? Shorter(left / 2, _ownTry) : left);
-            if (passage == Passage.Open)
+            var passage = await ReadAdmission.OpenAsync(request, read, follows ? Shorter(left / 2, _localWaitLimit) : left);
+            if (passage == ReadGateResult.Open)
             {
-                await (ReadAdmission.Pass(request, read) is { } ahead ? request.RefuseAsync(ahead) : read.AnswerAsync(request, node.Store.Read()));
+                await (ReadAdmission.Admit(request, read) is { } futureRevision ? request.RejectAsync(futureRevision) : read.RespondAsync(request, node.Store.Read()));
                 return;
             }
 
-            left = options.Wait - node.Time.GetElapsedTime(begun);
+            left = options.Wait - node.Time.GetElapsedTime(started);
             if (!mayForward || left <= TimeSpan.Zero)
             {
-                await request.RefuseAsync(ReadAdmission.Refusal(passage, options));
+                await request.RejectAsync(ReadAdmission.Rejection(passage, options));
                 return;
             }
 
             // The deadline is created only now, because the gate has its own timer and most reads need no second one.
             using var deadline = Deadline.Start(left, node.Time);
-            if (await Forwarding.TryAsync(request, read.Body, deadline, tries, isRefusedHere: !follows) is { } end)
+            if (await Forwarding.TryAsync(request, read.Body, deadline, tries, isRejectedHere: !follows) is { } result)
             {
-                await (end is Result.Refused && passage == Passage.NotCaughtUp
-                    ? request.RefuseAsync(ReadAdmission.Refusal(passage, options))
-                    : request.AnswerAsync(end));
+                await (result is Result.Refused && passage == ReadGateResult.NotCaughtUp
+                    ? request.RejectAsync(ReadAdmission.Rejection(passage, options))
+                    : request.RespondAsync(result));
                 return;
             }
 
-            left = deadline.Left;
+            left = deadline.Remaining;
         }
     }
 

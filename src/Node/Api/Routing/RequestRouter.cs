@@ -40,11 +40,11 @@ internal static class RequestRouter
     /// Whether the request may have to be routed by the home of its rows. That applies to writes, to reads that request
     /// it, and to requests from another site.
     /// </summary>
-    public static bool MayGoHome(RequestContext request) => request.Options.From is not null
+    public static bool MayRouteToHome(RequestContext request) => request.Options.From is not null
         || (request.Node.Store.HasHomes && (request.MayChange || request.Options.Site == SiteChoice.Home));
 
     /// <summary>This cluster's site name; null while it has none.</summary>
-    public static string? OwnSiteOf(NodeServices node)
+    public static string? LocalSiteOf(NodeServices node)
     {
         using var rows = node.Store.Read();
         return OwnSite.Read(rows)?.Name;
@@ -64,7 +64,7 @@ internal static class RequestRouter
     /// </returns>
     public static HomeRoute? HomeOf(RequestContext request, IEnumerable<TransactionInput> transactions)
     {
-        if (!transactions.All(MeansTheSameThere) || !AreAllowed(request, transactions))
+        if (!transactions.All(IsPortable) || !AreAllowed(request, transactions))
         {
             return null;
         }
@@ -74,9 +74,9 @@ internal static class RequestRouter
             .DistinctBy(row => (row.Table, HomeDefinition.SiteOf(HomesOf(row.Table), row.Start.Span)))
             .Select(row => RouteOf(request, rows, row.Table, row.Start.ToArray()))
             .ToList();
-        if (request.Options.From is not null && routes.Find(static route => route is { IsHere: false }) is { } refused)
+        if (request.Options.From is not null && routes.Find(static route => route is { IsLocal: false }) is { } rejected)
         {
-            return refused;
+            return rejected;
         }
 
         if (routes.Count == 0 || routes.Exists(route => route is null || route.Site?.Name != routes[0]?.Site?.Name))
@@ -85,8 +85,8 @@ internal static class RequestRouter
         }
 
         // Each item of a batch is decided by itself, so one row that has no home must not reject the others.
-        var refusals = routes.FindAll(static route => route!.Refusal is not null);
-        return refusals.Count == 0 || refusals.Count == routes.Count ? routes[0] : null;
+        var rejections = routes.FindAll(static route => route!.Rejection is not null);
+        return rejections.Count == 0 || rejections.Count == routes.Count ? routes[0] : null;
 
         ImmutableArray<TableHome> HomesOf(string table) =>
             request.Node.Definitions.Find(rows, table, rows.Position.Revision)?.Definition.Homes ?? [];
@@ -100,7 +100,7 @@ internal static class RequestRouter
         {
             return route with
             {
-                Refusal = HomeWrite.Away($"the row's home does not share {table} with {sender} now; nothing was done"),
+                Rejection = HomeWrite.HomeUnavailable($"the row's home does not share {table} with {sender} now; nothing was done"),
             };
         }
 
@@ -110,15 +110,15 @@ internal static class RequestRouter
         }
 
         var home = HomeDefinition.SiteOf(definition.Homes, key)!;
-var own = OwnSite.Read(rows);
-        if (home == own?.Name)
+var local = OwnSite.Read(rows);
+        if (home == local?.Name)
         {
             // After a restore, a site blocks writes to its own rows from the moment that it leads.
-            var isHeld = definition.Sharing.IsHeld || own.Cluster != request.Node.Options.ClusterId;
+            var isHeld = definition.Sharing.IsHeld || local.Cluster != request.Node.Options.ClusterId;
             return !isHeld ? route : route with
             {
-                IsHeld = true,
-                Refusal = HomeWrite.Away(
+                IsCatchingUp = true,
+                Rejection = HomeWrite.HomeUnavailable(
                     $"the site {home} writes the row once it has synchronized with all sites of {table}, since it was restored or "
                     + $"has just got the table; "
                     + $"nothing was done. If they can't be reached, run 'raftctl table home {table} "
@@ -130,7 +130,7 @@ var own = OwnSite.Read(rows);
         {
             return route with
             {
-                Refusal = HomeWrite.Away(
+                Rejection = HomeWrite.HomeUnavailable(
                     $"the site {home}, where the row was written, has left {table}; nothing was done. "
                     + $"The site {definition.Sites[0]} takes its rows once it has synchronized with the others, or by 'raftctl "
                     + $"table home --force'"),
@@ -138,15 +138,15 @@ var own = OwnSite.Read(rows);
         }
 
         var site = SiteRow.Read(rows, home);
-        if (own is not null && (own.Cluster != request.Node.Options.ClusterId || site is { IsSuspended: true }))
+        if (local is not null && (local.Cluster != request.Node.Options.ClusterId || site is { IsSuspended: true }))
         {
-            var why = $"the row is written at the site {home}; nothing was done: {ShareAdvice.OfRestored(own.Name)}";
-            return route with { Refusal = HomeWrite.Away(why) };
+            var why = $"the row is written at the site {home}; nothing was done: {ShareAdvice.OfRestored(local.Name)}";
+            return route with { Rejection = HomeWrite.HomeUnavailable(why) };
         }
 
         return site is not null ? route with { Site = site } : route with
         {
-            Refusal = HomeWrite.Away(
+            Rejection = HomeWrite.HomeUnavailable(
                 $"the site {home}, where the row is written, is not linked with this one: 'raftctl site add "
                 + $"{home} URL'"),
         };
@@ -157,15 +157,15 @@ var own = OwnSite.Read(rows);
     /// rejected.
     /// </summary>
     private static bool AreAllowed(RequestContext request, IEnumerable<TransactionInput> transactions) =>
-        transactions.All(transaction => RequestAccess.OfTransaction(request, transaction) is null);
+        transactions.All(transaction => RequestAccess.CheckTransaction(request, transaction) is null);
 
     /// <summary>
     /// Whether a transaction means the same at another site. Revisions, versions and leases differ between clusters,
     /// both in conditions and in rows that are read.
     /// </summary>
-    private static bool MeansTheSameThere(TransactionInput transaction) =>
+    private static bool IsPortable(TransactionInput transaction) =>
         !transaction.OnlyReads
         && !transaction.Leases().Any()
-        && transaction.If.All(static condition => !condition.IsOfHistory)
-        && transaction.Then.Concat(transaction.Else).All(static operation => operation.Head.Form.Effect == OperationEffect.WritesRow && !operation.MakesKey);
+        && transaction.If.All(static condition => !condition.ComparesHistory)
+        && transaction.Then.Concat(transaction.Else).All(static operation => operation.Head.Form.Effect == OperationEffect.WritesRow && !operation.GeneratesKey);
 }

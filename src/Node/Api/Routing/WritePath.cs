@@ -14,7 +14,7 @@ internal static class WritePath
     /// <param name="write">The write.</param>
     /// <param name="body">The request's body, in case it must be forwarded to the leader.</param>
     public static ValueTask RunAsync(RequestContext request, Write write, ReadOnlyMemory<byte> body) =>
-        RequestAccess.Of(request, write) is { } forbidden ? request.RefuseAsync(forbidden) : ServeAsync(request, write, body);
+        RequestAccess.Check(request, write) is { } forbidden ? request.RejectAsync(forbidden) : ServeAsync(request, write, body);
 
     private static async ValueTask ServeAsync(RequestContext request, Write write, ReadOnlyMemory<byte> body)
     {
@@ -25,7 +25,7 @@ internal static class WritePath
             if (leads)
             {
                 var decision = await write.DecideAsync(request, KeyOf(request, body.Span), deadline);
-                if (write.IsTriedAnew(decision))
+                if (write.IgnoresReplay(decision))
                 {
                     decision = await Proposals.DecideAsync(request, write, key: null, deadline);
                 }
@@ -37,9 +37,9 @@ internal static class WritePath
                 }
             }
 
-            if (await Forwarding.TryWriteAsync(request, body, deadline, tries, isRefusedHere: leads, new ByItself(write, body)) is { } result)
+            if (await Forwarding.TryWriteAsync(request, body, deadline, tries, isRejectedHere: leads, new ForwardedWrite(write, body)) is { } result)
             {
-                await request.AnswerAsync(result);
+                await request.RespondAsync(result);
                 return;
             }
         }
@@ -52,7 +52,7 @@ internal static class WritePath
     {
         Result.Pending pending => AwaitAsync(request, pending),
         Result.Again => default,
-        _ => request.AnswerAsync(result),
+        _ => request.RespondAsync(result),
     };
 
     private static async ValueTask AwaitAsync(RequestContext request, Result.Pending pending) => await FinishAsync(request, await pending.Final);
@@ -64,19 +64,19 @@ internal static class WritePath
         request.Options.IdempotencyKey is { } key ? Proposals.KeyOf(request, key, request.HashOf(body)) : null;
 
     /// <summary>Forwards one write to the leader without its request.</summary>
-    private sealed class ByItself(Write write, ReadOnlyMemory<byte> body) : ForwardedProposal
+    private sealed class ForwardedWrite(Write write, ReadOnlyMemory<byte> body) : ForwardedProposal
     {
         public override bool IsSingleWrite => true;
 
         protected override IReadOnlyList<ReadOnlyMemory<byte>>? Transactions(RequestContext request) =>
-            request.RefusalUnlessKnown is null && write.Ahead(request) is { IsEmpty: false } transaction
+            request.RejectionUnlessReplayed is null && write.PrepareOnFollower(request) is { IsEmpty: false } transaction
                 ? [Proposals.Frame(KeyOf(request, body.Span), request.Options, transaction)]
                 : null;
 
-        protected override ValueTask<bool> CanConcludeAsync(RequestContext request, Proposal[] answers, Deadline deadline) =>
-            answers[0] is Proposal.Done done ? write.CanConcludeAsync(request, done.Outcome, deadline) : new(true);
+        protected override ValueTask<bool> CanConcludeAsync(RequestContext request, Proposal[] responses, Deadline deadline) =>
+            responses[0] is Proposal.Done done ? write.CanConcludeAsync(request, done.Outcome, deadline) : new(true);
 
-        protected override ValueTask AnswerAsync(RequestContext request, Proposal[] answers) =>
-            request.AnswerAsync(write.ResultOf(request, new Decision(answers[0], null)));
+        protected override ValueTask RespondAsync(RequestContext request, Proposal[] responses) =>
+            request.RespondAsync(write.ResultOf(request, new Decision(responses[0], null)));
     }
 }

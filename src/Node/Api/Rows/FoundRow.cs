@@ -22,7 +22,7 @@ internal readonly record struct FoundRow(Problem? Problem, Table? Table = null, 
         }
 
         var revision = view.Position.Revision;
-var at = query.In(view);
+var at = query.RevisionIn(view);
         if (request.Node.Definitions.Find(view, table, at) is not { } found)
         {
             return new(TableChecks.Absent(table) with { Revision = revision });
@@ -31,21 +31,21 @@ var at = query.In(view);
         if (found.Definition.Leaderless is not null)
         {
             // The table was created while this request was on its way, or had no leader at that revision.
-            return new(query.Revision is null ? null : CopyRefusals.NoHistory(), found);
+            return new(query.Revision is null ? null : ReplicaRejections.NoHistory(), found);
         }
 
         var row = view.Get(table, key, at);
         var problem = row is null
             ? new Problem(ProblemCode.Absent, "there is no row of this key") { Revision = revision }
-            : Refusals.OfIfMatch(request.Options, row.Revision, revision);
-        return new(problem, found, row, found.Definition.Sites.IsEmpty ? 0 : CountOthers(view, found, key, at));
+            : Rejections.OfIfMatch(request.Options, row.Revision, revision);
+        return new(problem, found, row, found.Definition.Sites.IsEmpty ? 0 : CountOtherVersions(view, found, key, at));
     }
 
     /// <summary>Counts the concurrent versions of a shared row besides the one that is returned.</summary>
-    public static int CountOthers(IRowReader rows, Table table, ReadOnlySpan<byte> key, long revision)
+    public static int CountOtherVersions(IRowReader rows, Table table, ReadOnlySpan<byte> key, long revision)
     {
-        var place = SharedRows.KeyOf(table.Name, key);
-        return rows.Get(SystemTables.Conflicts, place, revision) is null || rows.Get(SystemTables.Versions, place, revision) is not { } record
+        var recordKey = SharedRows.KeyOf(table.Name, key);
+        return rows.Get(SystemTables.Conflicts, recordKey, revision) is null || rows.Get(SystemTables.Versions, recordKey, revision) is not { } record
             ? 0
             : SharedRecord.Read(record.Value).Versions.Versions.Length - 1;
     }

@@ -27,7 +27,7 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
     /// </summary>
     public static HeldHistory Hold(NodeServices node, IRowReader rows, long floor) => HeldHistory.Of(
         rows, node.HistoryHolders, floor, node.Consensus.Clock.GetUtcNow(),
-        HeldHistory.IsDiskLow(node.Consensus, node.Space?.Look()));
+        HeldHistory.IsDiskLow(node.Consensus, node.Space?.GetRecent()));
 
     /// <summary>Saves the positions of all readers, so that <see cref="Hold"/> sees how far they have read.</summary>
     public static Task SavePositionsAsync(NodeServices node, CancellationToken cancellation) =>
@@ -57,7 +57,7 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
     {
         if (revision > request.Node.Store.Applied.Revision && !raises)
         {
-            return Plan.Refuse(Problem.Malformed(Member, $"revision {revision} has not happened yet; with \"{Raise}\":true it happens now"));
+            return Plan.Reject(Problem.Malformed(Member, $"revision {revision} has not happened yet; with \"{Raise}\":true it happens now"));
         }
 
         using var rows = request.Node.Store.Read();
@@ -65,7 +65,7 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
         var floor = age is null ? revision : HeldHistory.FloorOf(rows, new RetentionPolicy(age, null), now);
         if (!isForced && floor > rows.Position.Revision && ReaderNames(request.Node, rows) is [_, ..] names)
         {
-            return Plan.Refuse(new Problem(
+            return Plan.Reject(new Problem(
                 ProblemCode.Conflict,
                 $"raising the revision drops all history, and these subscriptions would be lost: "
                 + $"{string.Join(", ", names)}; "

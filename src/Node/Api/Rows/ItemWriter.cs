@@ -14,23 +14,23 @@ internal static class ItemWriter
     /// <param name="form">How its value is formatted.</param>
     /// <param name="keysOnly">Whether to omit its value.</param>
     public static void Write(Utf8JsonWriter json, Row row, RowForm form, bool keysOnly) =>
-        WriteShown(json, Show(row, form, keysOnly), form, keysOnly, ttlMs: null, conflicts: 0);
+        WriteFormatted(json, Format(row, form, keysOnly), form, keysOnly, ttlMs: null, conflicts: 0);
 
     /// <summary>Returns the row with its value formatted for the response.</summary>
-    public static Row Show(Row row, RowForm form, bool keysOnly)
+    public static Row Format(Row row, RowForm form, bool keysOnly)
     {
         var value = keysOnly ? default : form.ValueOf(row);
         return value.Equals(row.Value) ? row : row with { Value = value };
     }
 
-    /// <summary>Writes a row that <see cref="Show"/> has formatted.</summary>
+    /// <summary>Writes a row that <see cref="Format"/> has formatted.</summary>
     /// <param name="json">The writer.</param>
     /// <param name="row">The row.</param>
     /// <param name="form">How its value is formatted.</param>
     /// <param name="keysOnly">Whether to omit its value.</param>
     /// <param name="ttlMs">The remaining time to live; null for a row that does not expire.</param>
     /// <param name="conflicts">The number of other concurrent versions.</param>
-    public static void WriteShown(Utf8JsonWriter json, Row row, RowForm form, bool keysOnly, long? ttlMs, int conflicts)
+    public static void WriteFormatted(Utf8JsonWriter json, Row row, RowForm form, bool keysOnly, long? ttlMs, int conflicts)
     {
         json.WriteStartObject();
         ExactJson.WriteKey(json, row.Key.Span);

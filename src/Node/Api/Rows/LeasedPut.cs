@@ -17,7 +17,7 @@ internal sealed class LeasedPut(
 
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
-        caller.Require(Right.Write) ?? RequestAccess.OfRow(request, caller, _row.Table, _row.Key, _row.Lease);
+        caller.Require(Right.Write) ?? RequestAccess.CheckRow(request, caller, _row.Table, _row.Key, _row.Lease);
 
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome)
@@ -27,7 +27,7 @@ internal sealed class LeasedPut(
             case Outcome.Transacted { Succeeded: true, Results: [OperationResult.Written written] }:
                 return new Result.Written(outcome.Revision, written.Version, written.Lease);
             case Outcome.Transacted { Succeeded: false, Results: [OperationResult.Ranged found] }:
-                return new Result.Refused(Refusals.Precondition(
+                return new Result.Refused(Rejections.Precondition(
                     request.Options, outcome.Revision, found.Rows is [var row] ? row.Revision : 0));
             default:
                 throw new InvariantException($"no answer for {outcome}");
@@ -35,7 +35,7 @@ internal sealed class LeasedPut(
     }
 
     /// <inheritdoc/>
-    public override string? FieldOf(Outcome.Failed failed) => Refusals.LeaseField(failed);
+    public override string? FieldOf(Outcome.Failed failed) => Rejections.LeaseField(failed);
 
     private static byte[] Encode(
         string table, byte[] key, ReadOnlyMemory<byte> value, string? contentType, LeaseChoice lease, Precondition when)

@@ -22,10 +22,10 @@ internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMe
 {
     private const byte Format = 1;
     private const byte FormatOfLongKeys = 2;
-    private const int Head = 1 + 8 + 8;
-    private const int Check = 6;
-    private const int Kept = 1000;
-    private const int Longest = Head + FieldLimits.MaximumKeyLength + Check;
+    private const int HeaderLength = 1 + 8 + 8;
+    private const int ChecksumLength = 6;
+    private const int ShortenedKeyLength = 1000;
+    private const int MaxLength = HeaderLength + FieldLimits.MaximumKeyLength + ChecksumLength;
 
     /// <summary>The hash of the key, when <see cref="Key"/> is only its beginning; null otherwise.</summary>
     public Hash128? KeyHash { get; private init; }
@@ -59,21 +59,21 @@ internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMe
     public static bool TryParse(string text, out PageToken token)
     {
         token = default;
-        Span<byte> bytes = stackalloc byte[Longest + 3];
-        if (text.Length > Base64Url.GetEncodedLength(Longest)
+        Span<byte> bytes = stackalloc byte[MaxLength + 3];
+        if (text.Length > Base64Url.GetEncodedLength(MaxLength)
             || text.AsSpan().ContainsAny(" \t\r\n=")
             || !Base64Url.IsValid(text)
             || !Base64Url.TryDecodeFromChars(text, bytes, out var length)
-            || length <= Head + Check
+            || length <= HeaderLength + ChecksumLength
             || bytes[0] is not (Format or FormatOfLongKeys)
-            || (bytes[0] == FormatOfLongKeys && length != Head + Hash128.Length + Kept + Check))
+            || (bytes[0] == FormatOfLongKeys && length != HeaderLength + Hash128.Length + ShortenedKeyLength + ChecksumLength))
         {
             return false;
         }
 
         Span<byte> check = stackalloc byte[8];
-        XxHash3.Hash(bytes[..(length - Check)], check);
-        if (!check[..Check].SequenceEqual(bytes[(length - Check)..length]))
+        XxHash3.Hash(bytes[..(length - ChecksumLength)], check);
+        if (!check[..ChecksumLength].SequenceEqual(bytes[(length - ChecksumLength)..length]))
         {
             return false;
         }
@@ -82,9 +82,9 @@ internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMe
         token = new PageToken(
             BinaryPrimitives.ReadInt64BigEndian(bytes[1..]),
             BinaryPrimitives.ReadUInt64BigEndian(bytes[9..]),
-            bytes[(isShortened ? Head + Hash128.Length : Head)..(length - Check)].ToArray())
+            bytes[(isShortened ? HeaderLength + Hash128.Length : HeaderLength)..(length - ChecksumLength)].ToArray())
         {
-            KeyHash = isShortened ? Hash128.Read(bytes[Head..]) : null,
+            KeyHash = isShortened ? Hash128.Read(bytes[HeaderLength..]) : null,
         };
         return token.Revision >= 0 && token.ToString() == text;
     }
@@ -100,20 +100,20 @@ internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMe
     public override string ToString()
     {
         var isLong = IsShortened || Key.Length > FieldLimits.MaximumKeyLength;
-        var key = isLong ? Key[..Kept] : Key;
-        Span<byte> bytes = stackalloc byte[Head + (isLong ? Hash128.Length : 0) + key.Length + Check];
+        var key = isLong ? Key[..ShortenedKeyLength] : Key;
+        Span<byte> bytes = stackalloc byte[HeaderLength + (isLong ? Hash128.Length : 0) + key.Length + ChecksumLength];
         bytes[0] = isLong ? FormatOfLongKeys : Format;
         BinaryPrimitives.WriteInt64BigEndian(bytes[1..], Revision);
         BinaryPrimitives.WriteUInt64BigEndian(bytes[9..], Query);
         if (isLong)
         {
-            (KeyHash ?? HashOf(Key.Span)).Write(bytes[Head..]);
+            (KeyHash ?? HashOf(Key.Span)).Write(bytes[HeaderLength..]);
         }
 
-        key.Span.CopyTo(bytes[^(key.Length + Check)..]);
+        key.Span.CopyTo(bytes[^(key.Length + ChecksumLength)..]);
         Span<byte> check = stackalloc byte[8];
-        XxHash3.Hash(bytes[..^Check], check);
-        check[..Check].CopyTo(bytes[^Check..]);
+        XxHash3.Hash(bytes[..^ChecksumLength], check);
+        check[..ChecksumLength].CopyTo(bytes[^ChecksumLength..]);
         return Base64Url.EncodeToString(bytes);
     }
 }

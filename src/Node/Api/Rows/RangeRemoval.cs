@@ -12,12 +12,12 @@ namespace RaftCluster.Node.Api;
 internal abstract class RangeRemoval(string table, KeyRange range) : Write
 {
     /// <summary>Up to this many rows are removed one by one, which is quick and takes little disk space.</summary>
-    private const int MostOneByOne = 1_000;
+    private const int MaxRowsOneByOne = 1_000;
 
     /// <summary>The limit on their bytes, because each such row is copied into history immediately.</summary>
-    private const int MostBytesOneByOne = 8 << 20;
+    private const int MaxBytesOneByOne = 8 << 20;
 
-    private bool _isOlder;
+    private bool _usesOlderFormat;
 
     /// <summary>The table's name.</summary>
     protected string TableName => table;
@@ -29,19 +29,19 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
     public sealed override bool RemovesMany => true;
 
     /// <summary>The conditions of the removal, and the other operations that are applied with it.</summary>
-    protected abstract Transaction First { get; }
+    protected abstract Transaction BaseTransaction { get; }
 
     /// <summary>The complete transaction with the rows removed one by one, which every version can apply.</summary>
     protected virtual byte[] OneByOne => EntryCodec.EncodeTransaction(
-        First with { Then = First.Then.Add(new Operation.DeleteRange(table, range.Start, range.End)) });
+        BaseTransaction with { Then = BaseTransaction.Then.Add(new Operation.DeleteRange(table, range.Start, range.End)) });
 
     /// <inheritdoc/>
     public sealed override Plan Prepare(RequestContext request)
     {
         var store = request.Node.Store;
-        var known = _isOlder ? null : Measure(store, table, range);
-        return Plan.Propose(known is not null || (!_isOlder && NeedsClearing(store))
-            ? EntryCodec.EncodeTransaction(new Clearing(First, table, range, known ?? default))
+        var known = _usesOlderFormat ? null : Measure(store, table, range);
+        return Plan.Propose(known is not null || (!_usesOlderFormat && NeedsClearing(store))
+            ? EntryCodec.EncodeTransaction(new Clearing(BaseTransaction, table, range, known ?? default))
             : OneByOne);
     }
 
@@ -49,14 +49,14 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
     protected virtual bool NeedsClearing(IStateMachine store) => false;
 
     /// <inheritdoc/>
-    public sealed override bool TryOlder()
+    public sealed override bool TryUseOlderFormat()
     {
-        if (_isOlder)
+        if (_usesOlderFormat)
         {
             return false;
         }
 
-        _isOlder = true;
+        _usesOlderFormat = true;
         return true;
     }
 
@@ -66,14 +66,14 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
         KnownSize counted;
         using (var rows = store.Read())
         {
-            var first = rows.SizeOf(table, range, MostOneByOne + 1);
-            if (first is { Rows: <= MostOneByOne, Bytes: <= MostBytesOneByOne })
+            var first = rows.SizeOf(table, range, MaxRowsOneByOne + 1);
+            if (first is { Rows: <= MaxRowsOneByOne, Bytes: <= MaxBytesOneByOne })
             {
                 return null;
             }
 
             counted = new KnownSize(
-                rows.Position.Revision, first.Rows <= MostOneByOne ? first : rows.SizeOf(table, range));
+                rows.Position.Revision, first.Rows <= MaxRowsOneByOne ? first : rows.SizeOf(table, range));
         }
 
         // Counting took a while. Add what was written meanwhile here, rather than during apply, where other writes

@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Api;
 /// Scans the rows of a range, to count them or to write them into a response. The response is written in slices, each
 /// from a new view of the store at the same revision.
 /// </summary>
-internal sealed class RangeScan(RangeQuery asked, RowsQuery read)
+internal sealed class RangeScan(RangeQuery query, RowsQuery read)
 {
     /// <summary>
     /// How many bytes are written from one view. A client may read slowly, and a view that stays open that long would
@@ -20,9 +20,9 @@ internal sealed class RangeScan(RangeQuery asked, RowsQuery read)
     private const long SliceBytesRead = 4 << 20;
 
     /// <summary>How many rows are counted between checks of the clock.</summary>
-    private const int RowsAtOnce = 1000;
+    private const int RowsPerStep = 1000;
 
-    private RangeQuery _query = asked;
+    private RangeQuery _query = query;
     private RowForm _form = null!;
     private RowFilter? _filter;
 
@@ -36,9 +36,9 @@ internal sealed class RangeScan(RangeQuery asked, RowsQuery read)
     /// <returns>Why the rows can't be read; null when they can.</returns>
     public Problem? Begin(RequestContext request, IRowReader view)
     {
-        if ((read.CheckHistory(view) ?? Bind(request, view) ?? Refusals.OfWaitingRows(request.Node)) is { } refused)
+        if ((read.CheckHistory(view) ?? Bind(request, view) ?? Rejections.OfWaitingRows(request.Node)) is { } rejected)
         {
-            return refused;
+            return rejected;
         }
 
         if (_query.After is { IsShortened: true } page)
@@ -56,7 +56,7 @@ internal sealed class RangeScan(RangeQuery asked, RowsQuery read)
 var count = 0L;
         using (view)
         {
-            if (_filter is null && view.CountAtOnce(_query.Table, _query.Range, revision) is { } all)
+            if (_filter is null && view.CountFromIndex(_query.Table, _query.Range, revision) is { } all)
             {
                 count = all;
             }
@@ -68,24 +68,24 @@ var count = 0L;
                 {
                     if (pace.IsLate)
                     {
-                        await pace.GoOnAsync(request.Aborted);
+                        await pace.YieldAsync(request.Aborted);
                     }
 
-                    step = view.Count(_query.Table, ref rest, revision, RowsAtOnce);
+                    step = view.Count(_query.Table, ref rest, revision, RowsPerStep);
                     count += step;
                 }
-                while (step == RowsAtOnce);
+                while (step == RowsPerStep);
             }
             else
             {
                 foreach (var row in view.Range(_query.Table, _query.Range, revision))
                 {
-                    if (pace.IsOver)
+                    if (pace.ShouldYield)
                     {
-                        await pace.GoOnAsync(row.Key.Length + row.Value.Length, request.Aborted);
+                        await pace.YieldAsync(row.Key.Length + row.Value.Length, request.Aborted);
                     }
 
-                    count += IsMeant(row) ? 1 : 0;
+                    count += Matches(row) ? 1 : 0;
                 }
             }
         }
@@ -103,12 +103,12 @@ var count = 0L;
         var last = ReadOnlyMemory<byte>.Empty;
         foreach (var row in view.Range(_query.Table, _query.Rest, revision, _query.Descending))
         {
-            if (pace.IsOver)
+            if (pace.ShouldYield)
             {
-                await pace.GoOnAsync(row.Key.Length + row.Value.Length, request.Aborted);
+                await pace.YieldAsync(row.Key.Length + row.Value.Length, request.Aborted);
             }
 
-            if (!IsMeant(row))
+            if (!Matches(row))
             {
                 continue;
             }
@@ -133,19 +133,19 @@ var last = slice.LastKey;
 var read = 0L;
         foreach (var row in view.Range(_query.Table, slice.Range, revision, _query.Descending))
         {
-            if (pace.IsOver)
+            if (pace.ShouldYield)
             {
-                await pace.GoOnAsync(row.Key.Length + row.Value.Length, request.Aborted);
+                await pace.YieldAsync(row.Key.Length + row.Value.Length, request.Aborted);
             }
 
             read += row.Key.Length + row.Value.Length;
-            var isMeant = IsMeant(row);
-            if (isMeant && left == 0)
+            var matches = Matches(row);
+            if (matches && left == 0)
             {
                 return slice with { LastKey = last.ToArray(), HasMore = true, IsEnd = true };
             }
 
-            if (isMeant && !rows.Write(row))
+            if (matches && !rows.Write(row))
             {
                 var rest = _query.Descending
                     ? slice.Range with { End = (byte[])[.. row.Key.Span, 0] }
@@ -153,7 +153,7 @@ var read = 0L;
                 return new Slice(rest, left, last.ToArray(), HasMore: false, IsEnd: false);
             }
 
-            if (isMeant)
+            if (matches)
             {
                 last = row.Key;
                 left--;
@@ -184,14 +184,14 @@ var read = 0L;
     /// <summary>Finds the table, and binds the filters to its columns.</summary>
     private Problem? Bind(RequestContext request, IRowReader view)
     {
-        if (request.Node.Definitions.Find(view, _query.Table, read.In(view)) is not { } table)
+        if (request.Node.Definitions.Find(view, _query.Table, read.RevisionIn(view)) is not { } table)
         {
             return TableChecks.Absent(_query.Table) with { Revision = view.Position.Revision };
         }
 
         if (table.Definition.Leaderless is not null && _query.Revision is not null)
         {
-            return CopyRefusals.NoHistory();
+            return ReplicaRejections.NoHistory();
         }
 
         _form = new RowForm(table) { HidesPasswords = RequestAccess.HidesPasswords(request, table.Name) };
@@ -202,10 +202,10 @@ var read = 0L;
 
         var fault = RowFilter.Bind(_query.Filters, table.Definition, out var filter);
         _filter = filter;
-        return fault is null ? null : Problem.Malformed("where", $"where: {fault.Place} {fault.Detail}");
+        return fault is null ? null : Problem.Malformed("where", $"where: {fault.Path} {fault.Detail}");
     }
 
-    private bool IsMeant(Row row) => _filter is null || _filter.Accepts(_form.ValueOf(row));
+    private bool Matches(Row row) => _filter is null || _filter.Accepts(_form.ValueOf(row));
 
     /// <summary>The progress of the response: the remaining keys, and how many more rows may be written.</summary>
     public readonly record struct Slice(KeyRange Range, long Left, ReadOnlyMemory<byte> LastKey, bool HasMore, bool IsEnd);

@@ -10,7 +10,7 @@ internal sealed class RangeWrite(string table, KeyRange range) : RangeRemoval(ta
     private SharedRangeSteps? _steps;
 
     /// <summary>A user-defined table must exist.</summary>
-    protected override Transaction First => TableName == TableNames.KeyValue
+    protected override Transaction BaseTransaction => TableName == TableNames.KeyValue
         ? new Transaction([], [], [], [])
         : new Transaction(
             [],
@@ -41,8 +41,8 @@ internal sealed class RangeWrite(string table, KeyRange range) : RangeRemoval(ta
         Outcome.Transacted { Succeeded: false } none =>
             new Result.Refused(TableChecks.Absent(TableName) with { Revision = none.Revision }),
         // The table was created without a leader while this request was on its way, so its rows are not in the log.
-        Outcome.Transacted { Results: [OperationResult.RangeDeleted { Count: 0 }] } when RequestRouter.Leaderless(request.Node, TableName) is { } made =>
-            new Result.Refused(CopyRefusals.NoRangeDelete(made)),
+        Outcome.Transacted { Results: [OperationResult.RangeDeleted { Count: 0 }] } when RequestRouter.Leaderless(request.Node, TableName) is { } leaderless =>
+            new Result.Refused(ReplicaRejections.NoRangeDelete(leaderless)),
         Outcome.Transacted { Results: [OperationResult.RangeDeleted deleted] } transacted =>
             new Result.RangeDeleted(transacted.Revision, deleted.Count + (_steps?.Removed ?? 0)),
         _ => throw new InvariantException($"no answer for {outcome}"),

@@ -20,15 +20,15 @@ internal sealed class RangeWriter(
 
     // From the first row with a lease on, rows are buffered here, so that one query finds the times of all their
     // leases.
-    private List<Row>? _held;
-    private long _heldBytes;
-    private long _heldRoom;
+    private List<Row>? _pending;
+    private long _pendingBytes;
+    private long _pendingMaxBytes;
 
     /// <summary>How many bytes were written.</summary>
-    public long Written => _flushed + _json.BytesCommitted + _json.BytesPending + _heldBytes;
+    public long Written => _flushed + _json.BytesCommitted + _json.BytesPending + _pendingBytes;
 
-    /// <summary>The leases of the rows that are buffered until <see cref="Release"/>; null when none are.</summary>
-    public IEnumerable<long>? Leases => _held?.Select(static row => row.Lease).Where(static lease => lease > 0);
+    /// <summary>The leases of the rows that are buffered until <see cref="WritePending"/>; null when none are.</summary>
+    public IEnumerable<long>? Leases => _pending?.Select(static row => row.Lease).Where(static lease => lease > 0);
 
     /// <summary>Begins the response.</summary>
     public void Begin(long revision)
@@ -48,38 +48,38 @@ internal sealed class RangeWriter(
     public bool Write(Row row, long? ttlMs = null, int conflicts = 0)
     {
         // The table's defaults can make a short row long.
-        row = ItemWriter.Show(row, form, keysOnly);
-        var longest = (ResponseSlice.Escaped * (ItemBytes + row.Key.Length + (row.ContentType?.Length ?? 0L)))
-            + ((form.IsJson ? 1L : ResponseSlice.Escaped) * row.Value.Length);
-        if (!share.TryAdd(Written - _sliceStart - _heldBytes + _heldRoom, longest))
+        row = ItemWriter.Format(row, form, keysOnly);
+        var maxBytes = (ResponseSlice.MaxEscapedBytes * (ItemBytes + row.Key.Length + (row.ContentType?.Length ?? 0L)))
+            + ((form.IsJson ? 1L : ResponseSlice.MaxEscapedBytes) * row.Value.Length);
+        if (!share.TryAdd(Written - _sliceStart - _pendingBytes + _pendingMaxBytes, maxBytes))
         {
             return false;
         }
 
-        if (row.Lease == 0 && _held is null)
+        if (row.Lease == 0 && _pending is null)
         {
             WriteNow(row, ttlMs, conflicts);
             return true;
         }
 
-        (_held ??= []).Add(row);
-        _heldBytes += row.Key.Length + row.Value.Length + ItemBytes;
-        _heldRoom += longest;
+        (_pending ??= []).Add(row);
+        _pendingBytes += row.Key.Length + row.Value.Length + ItemBytes;
+        _pendingMaxBytes += maxBytes;
         return true;
     }
 
     /// <summary>Writes the buffered rows.</summary>
     /// <param name="times">The milliseconds that their leases have left, as far as they are known.</param>
-    public void Release(Dictionary<long, long> times)
+    public void WritePending(Dictionary<long, long> times)
     {
-        foreach (var row in _held ?? [])
+        foreach (var row in _pending ?? [])
         {
             WriteNow(row, times.TryGetValue(row.Lease, out var left) ? left : null);
         }
 
-        _held = null;
-_heldBytes = 0;
-_heldRoom = 0;
+        _pending = null;
+_pendingBytes = 0;
+_pendingMaxBytes = 0;
     }
 
     /// <summary>Ends the response.</summary>
@@ -108,7 +108,7 @@ _heldRoom = 0;
 
     private void WriteNow(Row row, long? ttlMs, int conflicts = 0)
     {
-        ItemWriter.WriteShown(_json, row, form, keysOnly, ttlMs, conflicts);
+        ItemWriter.WriteFormatted(_json, row, form, keysOnly, ttlMs, conflicts);
         if (lines)
         {
             EndLine();

@@ -13,11 +13,11 @@ internal static class RowLimits
 
     /// <summary>The maximum length of a put's JSON body.</summary>
     /// <remarks>An export escapes each emoji, which makes it three times as long.</remarks>
-    public static int OfJsonBody(RequestContext request, bool isImport) =>
+    public static int MaxJsonBody(RequestContext request, bool isImport) =>
         isImport ? 3 * MaxImportedRow : request.Node.Options.MaxValue;
 
     /// <summary>The maximum length of a value of <c>kv</c> in a put.</summary>
-    public static int OfValue(RequestContext request, bool isImport) =>
+    public static int MaxValue(RequestContext request, bool isImport) =>
         isImport ? MaxImportedRow : request.Node.Options.MaxValue;
 
     /// <summary>

@@ -9,7 +9,7 @@ internal sealed class RowPatch(string table, byte[] rowKey, JsonElement json) : 
 {
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
-        caller.Require(Right.Write) ?? RequestAccess.OfRow(request, caller, TableName, rowKey);
+        caller.Require(Right.Write) ?? RequestAccess.CheckRow(request, caller, TableName, rowKey);
 
     /// <summary>
     /// A short patch of a long row is slow to apply, so its work is measured, and it is throttled like a large write.
@@ -18,7 +18,7 @@ internal sealed class RowPatch(string table, byte[] rowKey, JsonElement json) : 
         RequestContext request, IdempotencyOptions? key, Deadline deadline)
     {
         var patch = Transaction.Of(new Operation.Patch(TableName, rowKey, default, MustExist: true));
-        _ = await WorkForWrites.CheckAsync(request, [patch], deadline);
+        _ = await WriteWorkLimits.CheckAsync(request, [patch], deadline);
         return await base.DecideAsync(request, key, deadline);
     }
 
@@ -27,7 +27,7 @@ internal sealed class RowPatch(string table, byte[] rowKey, JsonElement json) : 
     {
         if (json.ValueKind == JsonValueKind.Array && TableNames.HasObjects(found.Name))
         {
-            return Plan.Refuse(Problem.Malformed(
+            return Plan.Reject(Problem.Malformed(
                 "body",
                 $"body is a list of steps, which needs a merged table without a leader, and {found.Name} has a leader: "
                 + "send a merge patch, which is an object, or a transaction with add"));
@@ -36,12 +36,12 @@ internal sealed class RowPatch(string table, byte[] rowKey, JsonElement json) : 
         var patch = new Operation.Patch(found.Name, rowKey, default, MustExist: true);
         if (PatchInput.Bind(found.Definition, json, moment, ref patch) is { } fault)
         {
-            return Plan.Refuse(Refusals.OfInput(fault));
+            return Plan.Reject(Rejections.OfInput(fault));
         }
 
         using var rows = request.Node.Store.Read();
-        return SharedLimits.CheckPatches(rows, found.Definition, [patch], SharedLimits.MostItems) is { } many
-            ? Plan.Refuse(Refusals.OfInput(many))
+        return SharedLimits.CheckPatches(rows, found.Definition, [patch], SharedLimits.MaxItems) is { } tooMany
+            ? Plan.Reject(Rejections.OfInput(tooMany))
             : Propose(found, rowKey, [Condition.From(found.Name, rowKey, request.Options.When)], patch);
     }
 
@@ -50,9 +50,9 @@ internal sealed class RowPatch(string table, byte[] rowKey, JsonElement json) : 
     {
         Outcome.Transacted { Succeeded: true, Results: [OperationResult.Patched { Found: true } patched] } done =>
             new Result.Written(done.Revision, patched.Version),
-        Outcome.Transacted { Succeeded: true } absent => new Result.Refused(Refusals.Absent(absent.Revision)),
-        Outcome.Transacted { Succeeded: false } refused =>
-            new Result.Refused(Refusals.Precondition(request.Options, refused.Revision, RowRevisionOf(refused))),
+        Outcome.Transacted { Succeeded: true } absent => new Result.Refused(Rejections.Absent(absent.Revision)),
+        Outcome.Transacted { Succeeded: false } rejected =>
+            new Result.Refused(Rejections.Precondition(request.Options, rejected.Revision, RowRevisionOf(rejected))),
         _ => throw new InvariantException($"no answer for {outcome}"),
     };
 }

@@ -13,20 +13,20 @@ internal sealed class RowPost(string table, JsonElement json, LeaseChoice lease)
 
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
-        caller.Require(Right.Write) ?? RequestAccess.OfRows(request, caller, TableName, KeyRange.All, lease.Id);
+        caller.Require(Right.Write) ?? RequestAccess.CheckRows(request, caller, TableName, KeyRange.All, lease.Id);
 
     /// <inheritdoc/>
     protected override Plan Prepare(RequestContext request, Table found, Moment moment)
     {
         if (RowInput.Read(found.Definition, json, moment, out var row) is { } fault)
         {
-            return Plan.Refuse(Refusals.OfInput(fault));
+            return Plan.Reject(Rejections.OfInput(fault));
         }
 
         var isRevision = found.Definition.Key == TableKey.Revision;
         var key = isRevision ? [] : Encoding.ASCII.GetBytes(moment.NewUuid());
         return CheckLength(request, row) is { } tooLong
-            ? Plan.Refuse(tooLong)
+            ? Plan.Reject(tooLong)
             : Propose(found, key, [], new Operation.Put(found.Name, key, row, SystemTables.ContentType, lease, isRevision));
     }
 
@@ -34,7 +34,7 @@ internal sealed class RowPost(string table, JsonElement json, LeaseChoice lease)
     public override Result Conclude(RequestContext request, Outcome outcome) => Inserted(TableName, outcome);
 
     /// <inheritdoc/>
-    public override string? FieldOf(Outcome.Failed failed) => Refusals.LeaseField(failed);
+    public override string? FieldOf(Outcome.Failed failed) => Rejections.LeaseField(failed);
 
     /// <summary>The result, with the generated key.</summary>
     public static Result Inserted(string table, Outcome outcome) => outcome is Outcome.Transacted { Results: [OperationResult.Written written] }
@@ -50,7 +50,7 @@ internal sealed class ValuePost(string table, byte[] value, string? contentType,
 
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
-        caller.Require(Right.Write) ?? RequestAccess.OfRows(request, caller, TableName, KeyRange.All, lease.Id);
+        caller.Require(Right.Write) ?? RequestAccess.CheckRows(request, caller, TableName, KeyRange.All, lease.Id);
 
     /// <inheritdoc/>
     protected override Plan Prepare(RequestContext request, Table found, Moment moment)
@@ -63,5 +63,5 @@ internal sealed class ValuePost(string table, byte[] value, string? contentType,
     public override Result Conclude(RequestContext request, Outcome outcome) => RowPost.Inserted(TableName, outcome);
 
     /// <inheritdoc/>
-    public override string? FieldOf(Outcome.Failed failed) => Refusals.LeaseField(failed);
+    public override string? FieldOf(Outcome.Failed failed) => Rejections.LeaseField(failed);
 }

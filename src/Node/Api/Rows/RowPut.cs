@@ -19,29 +19,29 @@ internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseCh
 
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
-        caller.Require(Right.Write) ?? RequestAccess.OfRow(request, caller, TableName, key, lease.Id);
+        caller.Require(Right.Write) ?? RequestAccess.CheckRow(request, caller, TableName, key, lease.Id);
 
     /// <inheritdoc/>
     protected override Plan Prepare(RequestContext request, Table found, Moment moment)
     {
         if (RowInput.Read(found.Definition, json, moment, out var row) is { } fault)
         {
-            return Plan.Refuse(Refusals.OfInput(fault));
+            return Plan.Reject(Rejections.OfInput(fault));
         }
 
-        if ((RowLimits.Check(request, ref row, IsImport) ?? CheckImportedKey(request, found)) is { } refused)
+        if ((RowLimits.Check(request, ref row, IsImport) ?? CheckImportedKey(request, found)) is { } rejected)
         {
-            return Plan.Refuse(refused);
+            return Plan.Reject(rejected);
         }
 
         // If the keys are revisions, a put may create a row only when it imports it.
-        var made = found.Definition.Key == TableKey.Revision && !IsImport
+        var mustExist = found.Definition.Key == TableKey.Revision && !IsImport
             ? Condition.From(found.Name, key, Precondition.Exists)
             : null;
         return Propose(
             found,
             key,
-            [made, Condition.From(found.Name, key, request.Options.When)],
+            [mustExist, Condition.From(found.Name, key, request.Options.When)],
             new Operation.Put(found.Name, key, row, SystemTables.ContentType, lease));
     }
 
@@ -52,21 +52,21 @@ internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseCh
         {
             case Outcome.Transacted { Succeeded: true, Results: [OperationResult.Written written] } put:
                 return new Result.Written(put.Revision, written.Version, written.Lease);
-            case Outcome.Transacted { Succeeded: false } refused:
-                var standing = RowRevisionOf(refused);
-                return new Result.Refused(request.Options.When.Accepts(standing)
+            case Outcome.Transacted { Succeeded: false } rejected:
+                var currentRevision = RowRevisionOf(rejected);
+                return new Result.Refused(request.Options.When.Accepts(currentRevision)
                     ? new Problem(ProblemCode.Absent, "there is no row of this key, and the table makes its keys itself: POST the row")
                     {
-                        Revision = refused.Revision,
+                        Revision = rejected.Revision,
                     }
-                    : Refusals.Precondition(request.Options, refused.Revision, standing));
+                    : Rejections.Precondition(request.Options, rejected.Revision, currentRevision));
             default:
                 throw new InvariantException($"no answer for {outcome}");
         }
     }
 
     /// <inheritdoc/>
-    public override string? FieldOf(Outcome.Failed failed) => Refusals.LeaseField(failed);
+    public override string? FieldOf(Outcome.Failed failed) => Rejections.LeaseField(failed);
 
     /// <summary>
     /// Rejects an imported key that the cluster may still generate, because a later insert would overwrite its row.

@@ -15,23 +15,23 @@ internal sealed class RowWrite(byte[] key, byte[] transaction) : Write
 
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
-        caller.Require(Right.Write) ?? RequestAccess.OfRow(request, caller, TableNames.KeyValue, key);
+        caller.Require(Right.Write) ?? RequestAccess.CheckRow(request, caller, TableNames.KeyValue, key);
 
     /// <inheritdoc/>
     public override Plan Prepare(RequestContext request) => Plan.Propose(transaction);
 
     /// <inheritdoc/>
-    public override ReadOnlyMemory<byte> Ahead(RequestContext request) =>
-        request.Node.MemoryForWrites.UnlessLimited(request, transaction);
+    public override ReadOnlyMemory<byte> PrepareOnFollower(RequestContext request) =>
+        request.Node.WriteMemoryLimits.TransactionIfForwardable(request, transaction);
 
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
     {
         Outcome.Written written => new Result.Written(written.Revision, written.Version),
         Outcome.Deleted deleted => new Result.Deleted(deleted.Revision),
-        Outcome.Absent absent => new Result.Refused(Refusals.Absent(absent.Revision)),
-        Outcome.Refused refused =>
-            new Result.Refused(Refusals.Precondition(request.Options, refused.Revision, refused.RowRevision)),
+        Outcome.Absent absent => new Result.Refused(Rejections.Absent(absent.Revision)),
+        Outcome.Refused rejected =>
+            new Result.Refused(Rejections.Precondition(request.Options, rejected.Revision, rejected.RowRevision)),
         _ => throw new InvariantException($"no answer for {outcome}"),
     };
 }

@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Api;
 internal sealed class SharedRangeSteps(string table, KeyRange range)
 {
     /// <summary>A range up to this size is removed in one revision.</summary>
-    private static readonly TableSize _atOnce = new(10_000, 16 << 20);
+    private static readonly TableSize _maxWithoutSteps = new(10_000, 16 << 20);
 
     private static readonly TableSize _step = new(1_000, 4 << 20);
 
@@ -24,16 +24,16 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
     {
         using var rows = request.Node.Store.Read();
         return request.Node.Definitions.Find(rows, table, rows.Position.Revision) is { Definition.Sites.IsEmpty: false }
-            && EndOf(rows, range, _atOnce) is not null;
+            && EndOf(rows, range, _maxWithoutSteps) is not null;
     }
 
     /// <summary>Proposes the steps. Only the last one stores its outcome under the request's idempotency key.</summary>
     public async ValueTask<Decision> RunAsync(RequestContext request, IdempotencyOptions? key, Deadline deadline)
     {
         // A retry must not remove what was written since the first attempt.
-        if (await Proposals.CatchUpAsync(request, key, deadline) is { } answered)
+        if (await Proposals.CatchUpAsync(request, key, deadline) is { } responded)
         {
-            return answered;
+            return responded;
         }
 
         for (var (rest, isFirst) = (range, true); ; isFirst = false)
@@ -75,12 +75,12 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
     /// <summary>
     /// The first key after the rows that reach the given size; null when the range is no larger than that.
     /// </summary>
-    private ReadOnlyMemory<byte>? EndOf(IRowReader rows, KeyRange keys, TableSize most)
+    private ReadOnlyMemory<byte>? EndOf(IRowReader rows, KeyRange keys, TableSize maxSize)
     {
         var size = default(TableSize);
         foreach (var row in rows.Range(table, keys, rows.Position.Revision))
         {
-            if (size.Rows >= most.Rows || size.Bytes >= most.Bytes)
+            if (size.Rows >= maxSize.Rows || size.Bytes >= maxSize.Bytes)
             {
                 return row.Key.ToArray();
             }

@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal sealed class TableRowDelete(string table, RowWrite delete) : Write
 {
-    private static readonly TimeSpan _longestCatchUp = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan _maxCatchUp = TimeSpan.FromMilliseconds(250);
 
     /// <summary>Creates the write that deletes a row of any table.</summary>
     public static Write Of(string table, byte[] key, Precondition when)
@@ -21,16 +21,16 @@ internal sealed class TableRowDelete(string table, RowWrite delete) : Write
 
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
-        caller.Require(Right.Write) ?? RequestAccess.OfRow(request, caller, table, delete.Key);
+        caller.Require(Right.Write) ?? RequestAccess.CheckRow(request, caller, table, delete.Key);
 
     /// <inheritdoc/>
     public override Plan Prepare(RequestContext request) => HasLeader(request) == false
-        ? Plan.Refuse(TableChecks.NeedsLeader(table, "table") with { Retryable = true })
+        ? Plan.Reject(TableChecks.NeedsLeader(table, "table") with { Retryable = true })
         : delete.Prepare(request);
 
     /// <inheritdoc/>
-    public override ReadOnlyMemory<byte> Ahead(RequestContext request) =>
-        HasLeader(request) == true && request.Node.Sites?.IsNamed != false ? delete.Ahead(request) : default;
+    public override ReadOnlyMemory<byte> PrepareOnFollower(RequestContext request) =>
+        HasLeader(request) == true && request.Node.Sites?.IsNamed != false ? delete.PrepareOnFollower(request) : default;
 
     /// <inheritdoc/>
     public override async ValueTask<bool> CanConcludeAsync(RequestContext request, Outcome outcome, Deadline deadline)
@@ -43,8 +43,8 @@ internal sealed class TableRowDelete(string table, RowWrite delete) : Write
         // The table that this node knows may have been dropped, and created again without a leader.
         if (request.Node.Store.Applied.Revision < outcome.Revision)
         {
-            using var catchUp = Deadline.Start(TimeSpan.FromTicks(Math.Min(_longestCatchUp.Ticks, deadline.Left.Ticks / 2)), request.Node.Time);
-            if (await request.Node.Gate.ConfirmAsync(catchUp.Token) != Passage.Open)
+            using var catchUp = Deadline.Start(TimeSpan.FromTicks(Math.Min(_maxCatchUp.Ticks, deadline.Remaining.Ticks / 2)), request.Node.Time);
+            if (await request.Node.Gate.ConfirmAsync(catchUp.Token) != ReadGateResult.Open)
             {
                 return false;
             }
@@ -56,7 +56,7 @@ internal sealed class TableRowDelete(string table, RowWrite delete) : Write
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         // A new leader may have applied the definition only just before this entry.
-        FoundNoRow(outcome) && Prepare(request).Refusal is { } refusal ? new Result.Refused(refusal) : delete.Conclude(request, outcome);
+        FoundNoRow(outcome) && Prepare(request).Rejection is { } rejection ? new Result.Refused(rejection) : delete.Conclude(request, outcome);
 
     private static bool FoundNoRow(Outcome outcome) =>
         ((outcome as Outcome.Replayed)?.First ?? outcome) is Outcome.Absent or Outcome.Refused { RowRevision: 0 };

@@ -16,16 +16,16 @@ internal abstract class TableWrite(string table) : Write
         using var rows = request.Node.Store.Read();
         if (request.Node.Definitions.Find(rows, table, rows.Position.Revision) is not { } found)
         {
-            return Plan.Refuse(TableChecks.Absent(table));
+            return Plan.Reject(TableChecks.Absent(table));
         }
 
         if (found.Definition.Leaderless is not null)
         {
             // The table was created without a leader while this request was on its way.
-            return Plan.Refuse(TableChecks.NeedsLeader(table, "table") with { Retryable = true });
+            return Plan.Reject(TableChecks.NeedsLeader(table, "table") with { Retryable = true });
         }
 
-        return Prepare(request, found, request.TakeMoment());
+        return Prepare(request, found, request.CaptureMoment());
     }
 
     /// <summary>Decides what to propose.</summary>
@@ -57,8 +57,8 @@ internal abstract class TableWrite(string table) : Write
     }
 
     /// <summary>The revision of the row that failed the write's condition; 0 if the row did not exist.</summary>
-    protected static long RowRevisionOf(Outcome.Transacted refused) =>
-        refused.Results is [OperationResult.Ranged { Rows: [var row] }] ? row.Revision : 0;
+    protected static long RowRevisionOf(Outcome.Transacted rejected) =>
+        rejected.Results is [OperationResult.Ranged { Rows: [var row] }] ? row.Revision : 0;
 
     /// <summary>Rejects a value that is too long in its stored form.</summary>
     public static Problem? CheckLength(RequestContext request, byte[] value) =>

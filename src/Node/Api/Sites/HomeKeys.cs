@@ -11,17 +11,17 @@ namespace RaftCluster.Node.Api;
 /// two attempts, and only the site that applied the write has its outcome. So this site stores a marker before it sends
 /// the write, and a retry first queries every site that has been the home since that marker.
 /// </summary>
-/// <param name="Note">The key of the marker, which is stored as the outcome of an empty transaction.</param>
-/// <param name="Outcomes">The keys under which this site stores the outcomes if it applies the write itself.</param>
-internal sealed record HomeKeys(IdempotencyOptions Note, IReadOnlyList<string> Outcomes)
+/// <param name="Marker">The key of the marker, which is stored as the outcome of an empty transaction.</param>
+/// <param name="OutcomeKeys">The keys under which this site stores the outcomes if it applies the write itself.</param>
+internal sealed record HomeKeys(IdempotencyOptions Marker, IReadOnlyList<string> OutcomeKeys)
 {
     /// <summary>Can't collide with a client's key, which never has a control character.</summary>
-    private const string NotePrefix = "\t";
+    private const string MarkerPrefix = "\t";
 
     /// <summary>The keys of a single write or a transaction; null when it has none.</summary>
     public static HomeKeys? Of(RequestContext request, ReadOnlySpan<byte> body) =>
         request.Options.IdempotencyKey is { } key && Proposals.KeyOf(request, key, request.HashOf(body)) is { } options
-            ? new(options with { Key = NotePrefix + options.Key }, [options.Key])
+            ? new(options with { Key = MarkerPrefix + options.Key }, [options.Key])
             : null;
 
     /// <summary>The keys of a batch, which gets a single marker; null when no item has a key.</summary>
@@ -34,8 +34,8 @@ internal sealed record HomeKeys(IdempotencyOptions Note, IReadOnlyList<string> O
         }
 
         var hash = request.HashOf(body);
-        var note = names[0] with { Key = $"{NotePrefix}{names[0].Key}{NotePrefix}{hash}", RequestHash = hash };
-        return new(note, names.ConvertAll(static name => name.Key));
+        var marker = names[0] with { Key = $"{MarkerPrefix}{names[0].Key}{MarkerPrefix}{hash}", RequestHash = hash };
+        return new(marker, names.ConvertAll(static name => name.Key));
     }
 
     /// <summary>Whether a write with the request's key was sent to another site before. It needs no body.</summary>
@@ -47,30 +47,30 @@ internal sealed record HomeKeys(IdempotencyOptions Note, IReadOnlyList<string> O
         }
 
         using var rows = request.Node.Store.Read();
-        return rows.FindKept(options with { Key = NotePrefix + options.Key }) is not null;
+        return rows.FindStoredOutcome(options with { Key = MarkerPrefix + options.Key }) is not null;
     }
 
     /// <summary>Whether this site decided the write itself, while it was the home.</summary>
     public bool WasDecidedHere(NodeServices node)
     {
         using var rows = node.Store.Read();
-        return Outcomes.Any(name =>
-            rows.FindKept(Note with { Key = name }) is { Outcome: not Outcome.Failed { Kind: FailureKind.NotHome } });
+        return OutcomeKeys.Any(name =>
+            rows.FindStoredOutcome(Marker with { Key = name }) is { Outcome: not Outcome.Failed { Kind: FailureKind.NotHome } });
     }
 
     /// <summary>Finds the marker of an earlier attempt, or stores one if the write will go to another site.</summary>
     /// <returns>
     /// The revision of the earlier marker, or the error that ends the write. Both are null for a first attempt.
     /// </returns>
-    public async ValueTask<(long? Earlier, Problem? Refusal)> NoteAsync(
+    public async ValueTask<(long? Earlier, Problem? Refusal)> FindOrStoreMarkerAsync(
         RequestContext request, HomeRoute route, Deadline deadline)
     {
         var outcome = Find(request.Node);
         if (outcome is null && route.Site is not null)
         {
-            var note = new Transaction([new TableRequirement(route.Table, route.Defined)], [], [], []);
+            var marker = new Transaction([new TableRequirement(route.Table, route.DefinitionRevision)], [], [], []);
             outcome = await ProposeAsync(
-                request.Node, EntryCodec.EncodeFramed(Note, [], EntryCodec.EncodeTransaction(note)), deadline);
+                request.Node, EntryCodec.EncodeFramed(Marker, [], EntryCodec.EncodeTransaction(marker)), deadline);
             if (outcome is null)
             {
                 return (null, new Problem(
@@ -82,9 +82,9 @@ internal sealed record HomeKeys(IdempotencyOptions Note, IReadOnlyList<string> O
         return outcome switch
         {
             Outcome.Replayed replayed => (replayed.First.Revision, null),
-            Outcome.KeyReused => (null, Refusals.KeyReused(outcome.Revision)),
+            Outcome.KeyReused => (null, Rejections.KeyReused(outcome.Revision)),
             Outcome.Failed =>
-                (null, HomeWrite.Away($"the definition of {route.Table} has just changed; nothing was done")),
+                (null, HomeWrite.HomeUnavailable($"the definition of {route.Table} has just changed; nothing was done")),
             _ => (null, null),
         };
     }
@@ -114,8 +114,8 @@ var sites = new List<string>();
             at = table.Revision - 1;
         }
 
-        var own = OwnSite.Read(rows)?.Name;
-        return [.. homes.OfType<string>().Distinct().Where(home => home != own && home != route.Site?.Name)];
+        var localSite = OwnSite.Read(rows)?.Name;
+        return [.. homes.OfType<string>().Distinct().Where(home => home != localSite && home != route.Site?.Name)];
     }
 
     /// <summary>
@@ -124,27 +124,27 @@ var sites = new List<string>();
     private Outcome? Find(NodeServices node)
     {
         using var rows = node.Store.Read();
-        if (rows.FindKept(Note) is not { } kept)
+        if (rows.FindStoredOutcome(Marker) is not { } stored)
         {
             return null;
         }
 
-        return kept.RequestHash == Note.RequestHash
-            ? new Outcome.Replayed(rows.Position.Revision, kept.Outcome)
+        return stored.RequestHash == Marker.RequestHash
+            ? new Outcome.Replayed(rows.Position.Revision, stored.Outcome)
             : new Outcome.KeyReused(rows.Position.Revision);
     }
 
-    private static async ValueTask<Outcome?> ProposeAsync(NodeServices node, byte[] note, Deadline deadline)
+    private static async ValueTask<Outcome?> ProposeAsync(NodeServices node, byte[] marker, Deadline deadline)
     {
         try
         {
             var leader = await node.Consensus.WaitForLeaderAsync(deadline.Token);
             var proposal = leader.Id == node.Options.Node
-                ? await node.Consensus.ProposeAsync(note, Durability.Quorum, deadline.Token)
-                : (await node.Consensus.ProposeToAsync(leader, [note], deadline.LeftForLeader, deadline.Token))?[0];
+                ? await node.Consensus.ProposeAsync(marker, Durability.Quorum, deadline.Token)
+                : (await node.Consensus.ProposeToAsync(leader, [marker], deadline.RemainingForLeader, deadline.Token))?[0];
             return (proposal as Proposal.Done)?.Outcome;
         }
-        catch (OperationCanceledException) when (deadline.IsOver)
+        catch (OperationCanceledException) when (deadline.IsExpired)
         {
             return null;
         }

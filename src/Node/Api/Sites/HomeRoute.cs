@@ -8,20 +8,20 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 /// <param name="Table">The row's table.</param>
 /// <param name="Key">The row's key; empty if it is yet to be generated.</param>
-/// <param name="Defined">The revision of the table definition that this route comes from.</param>
-internal sealed record HomeRoute(string Table, byte[] Key, long Defined)
+/// <param name="DefinitionRevision">The revision of the table definition that this route comes from.</param>
+internal sealed record HomeRoute(string Table, byte[] Key, long DefinitionRevision)
 {
     /// <summary>The home, if it is another site; null when it is this site, or no site can write the row.</summary>
     public SiteRow? Site { get; init; }
 
     /// <summary>Why no site can write it now; null when one can.</summary>
-    public Problem? Refusal { get; init; }
+    public Problem? Rejection { get; init; }
 
     /// <summary>Whether this site is the home, but must first catch up with the other sites.</summary>
-    public bool IsHeld { get; init; }
+    public bool IsCatchingUp { get; init; }
 
     /// <summary>Whether this site writes it.</summary>
-    public bool IsHere => Site is null && Refusal is null;
+    public bool IsLocal => Site is null && Rejection is null;
 }
 
 /// <summary>The site that sent a request to the home of its rows.</summary>

@@ -15,26 +15,26 @@ namespace RaftCluster.Node.Api;
 /// </param>
 /// <param name="route">Which site writes them.</param>
 /// <param name="channel">Sends the request and writes the response.</param>
-/// <param name="isOfRow">Whether the request is for one row rather than a transaction.</param>
-internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeChannel channel, bool isOfRow)
+/// <param name="isSingleRow">Whether the request is for one row rather than a transaction.</param>
+internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeChannel channel, bool isSingleRow)
 {
     /// <summary>How long a request waits for the link before it continues without it.</summary>
     private static readonly TimeSpan _linkWait = TimeSpan.FromSeconds(2);
 
-    private static readonly TimeSpan _look = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
     /// A condition that never holds. A write with it changes nothing, and reveals whether the site knows its
     /// idempotency key.
     /// </summary>
-    private static readonly Precondition _never = Precondition.RevisionIn(long.MaxValue);
+    private static readonly Precondition _impossibleCondition = Precondition.RevisionIn(long.MaxValue);
 
     private HomeRoute _route = route;
 
     private bool HasTags => request.Options.When.Kind is PreconditionKind.RevisionIn or PreconditionKind.RevisionNotIn;
 
     /// <summary>The error for a home that can't serve the request now.</summary>
-    public static Problem Away(string why) => new(ProblemCode.NotHome, why) { Retryable = true };
+    public static Problem HomeUnavailable(string why) => new(ProblemCode.NotHome, why) { Retryable = true };
 
     /// <summary>Rejects a lease of this cluster, which does not exist at the home.</summary>
     public static Problem ForeignLease(SiteRow site) => Problem.Malformed(
@@ -46,22 +46,22 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
     public async ValueTask ReadAsync()
     {
         using var deadline = request.StartDeadline();
-        await AwaitReleaseAsync(deadline);
-        if (_route.Refusal is { } refusal)
+        await WaitForCatchUpAsync(deadline);
+        if (_route.Rejection is { } rejection)
         {
-            await request.RefuseAsync(refusal);
+            await request.RejectAsync(rejection);
         }
         else if (_route.Site is not { } site)
         {
-            await channel.AnswerHereAsync();
+            await channel.RespondLocallyAsync();
         }
         else if (request.Options.Site == SiteChoice.Here)
         {
-            await request.RefuseAsync(Elsewhere(site));
+            await request.RejectAsync(HomeIsElsewhere(site));
         }
         else
         {
-            await ReadAtAsync(site, deadline);
+            await ReadAtHomeAsync(site, deadline);
         }
     }
 
@@ -70,33 +70,33 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
     public async ValueTask WriteAsync(HomeKeys? keys)
     {
         using var deadline = request.StartDeadline();
-        await AwaitReleaseAsync(deadline);
-        if (keys?.WasDecidedHere(request.Node) == true || (request.Options.Site == SiteChoice.Here && !_route.IsHere))
+        await WaitForCatchUpAsync(deadline);
+        if (keys?.WasDecidedHere(request.Node) == true || (request.Options.Site == SiteChoice.Here && !_route.IsLocal))
         {
-            await AnswerHereAsync();
+            await RespondLocallyAsync();
             return;
         }
 
-        var (earlier, refusal) = keys is null ? default : await keys.NoteAsync(request, _route, deadline);
-        if (refusal is not null)
+        var (earlier, rejection) = keys is null ? default : await keys.FindOrStoreMarkerAsync(request, _route, deadline);
+        if (rejection is not null)
         {
-            await request.RefuseAsync(refusal);
+            await request.RejectAsync(rejection);
         }
         else if (earlier is not { } since || !await TryFormerHomesAsync(since, deadline))
         {
             await (_route.Site is { } site
-                ? WriteAtAsync(site, isRetry: earlier is not null, deadline)
-                : AnswerHereAsync());
+                ? WriteAtHomeAsync(site, isRetry: earlier is not null, deadline)
+                : RespondLocallyAsync());
         }
     }
 
-    private static Problem Elsewhere(SiteRow site) =>
-        Away($"the row is written at the site {site.Name} alone; nothing changed");
+    private static Problem HomeIsElsewhere(SiteRow site) =>
+        HomeUnavailable($"the row is written at the site {site.Name} alone; nothing changed");
 
     private static Problem NotDone(SiteRow site, HomeReply reply) =>
-        Away($"the row is written at the site {site.Name}, {reply.Why}; nothing was done");
+        HomeUnavailable($"the row is written at the site {site.Name}, {reply.Why}; nothing was done");
 
-    private static Problem Unknown(string why, bool isRetryable) =>
+    private static Problem OutcomeUnknown(string why, bool isRetryable) =>
         new(ProblemCode.CommitTimeout, $"{why}: it may or may not be applied")
         {
             Outcome = ProblemOutcome.Unknown,
@@ -107,24 +107,24 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
     /// Serves the write locally. If this site is not the home, the write is rejected before it reaches the log: a
     /// rejection by the log would be stored under the idempotency key, and outlast its cause.
     /// </summary>
-    private ValueTask AnswerHereAsync()
+    private ValueTask RespondLocallyAsync()
     {
-        request.RefusalUnlessKnown = _route.Site is { } site ? Elsewhere(site) : _route.Refusal;
-        return channel.AnswerHereAsync();
+        request.RejectionUnlessReplayed = _route.Site is { } site ? HomeIsElsewhere(site) : _route.Rejection;
+        return channel.RespondLocallyAsync();
     }
 
     /// <summary>
     /// Waits briefly while this site catches up with the others, as it does after it has just received a table, instead
     /// of rejecting the request.
     /// </summary>
-    private async ValueTask AwaitReleaseAsync(Deadline deadline)
+    private async ValueTask WaitForCatchUpAsync(Deadline deadline)
     {
         var time = request.Node.Time;
-var begun = request.Node.Time.GetTimestamp();
-        while (_route.IsHeld && time.GetElapsedTime(begun) < _linkWait && deadline.Left > _linkWait / 4)
+var started = request.Node.Time.GetTimestamp();
+        while (_route.IsCatchingUp && time.GetElapsedTime(started) < _linkWait && deadline.Remaining > _linkWait / 4)
         {
             request.Node.Sites?.Wake();
-            await Task.Delay(_look, time, request.Aborted);
+            await Task.Delay(_pollInterval, time, request.Aborted);
             _route = RequestRouter.HomeOf(request, _route.Table, _route.Key)
                 ?? new HomeRoute(_route.Table, _route.Key, 0);
         }
@@ -134,21 +134,21 @@ var begun = request.Node.Time.GetTimestamp();
     /// Reads at the home. Once the home's version has arrived here, this cluster responds itself, because only its
     /// entity tags mean anything to the client.
     /// </summary>
-    private async ValueTask ReadAtAsync(SiteRow site, Deadline deadline)
+    private async ValueTask ReadAtHomeAsync(SiteRow site, Deadline deadline)
     {
         var reply = await channel.SendAsync(site, Precondition.None, deadline);
-        using var patience = Deadline.Start(deadline.Left < _linkWait ? deadline.Left : _linkWait, request.Node.Time);
+        using var timeout = Deadline.Start(deadline.Remaining < _linkWait ? deadline.Remaining : _linkWait, request.Node.Time);
         if (reply.Outcome is HomeOutcome.Unsent or HomeOutcome.Unanswered)
         {
-            await request.RefuseAsync(NotDone(site, reply));
+            await request.RejectAsync(NotDone(site, reply));
         }
-        else if (reply.Tag > 0 && await ArriveAsync(site, reply.Tag, patience) is not null)
+        else if (reply.Tag > 0 && await WaitForReplicationAsync(site, reply.Tag, timeout) is not null)
         {
-            await channel.AnswerHereAsync();
+            await channel.RespondLocallyAsync();
         }
         else if (reply.Tag > 0 && request.Options.IfMatch is { Any: false })
         {
-            await request.RefuseAsync(Overtaken(site));
+            await request.RejectAsync(ChangedAtHome(site));
         }
         else
         {
@@ -165,22 +165,22 @@ var begun = request.Node.Time.GetTimestamp();
             var sent = $"an earlier try of the write was sent to the site {name}";
             if (FindSite(name) is not { } site)
             {
-                await request.RefuseAsync(Unknown($"{sent}, which is linked no longer", isRetryable: false));
+                await request.RejectAsync(OutcomeUnknown($"{sent}, which is linked no longer", isRetryable: false));
                 return true;
             }
 
-            var reply = await channel.SendAsync(site, HasTags ? _never : request.Options.When, deadline);
+            var reply = await channel.SendAsync(site, HasTags ? _impossibleCondition : request.Options.When, deadline);
             if (reply.Outcome is HomeOutcome.Unsent or HomeOutcome.Unanswered or HomeOutcome.Unavailable)
             {
-                await request.RefuseAsync(Unknown($"{sent}, {reply.Why}", isRetryable: true));
+                await request.RejectAsync(OutcomeUnknown($"{sent}, {reply.Why}", isRetryable: true));
                 return true;
             }
 
             // A site of an older version stores its rejection of this very query under the key.
-            var mayBeOwnQuestion = reply.Outcome == HomeOutcome.Unmet && site.Format < PageFormats.Second;
+            var mayBeFromThisQuery = reply.Outcome == HomeOutcome.Unmet && site.Format < PageFormats.Second;
             if (reply.Outcome == HomeOutcome.KeyReused
-                || (reply.Outcome != HomeOutcome.NotHome && !mayBeOwnQuestion
-                    && (reply.IsReplayed || reply.Written > 0)))
+                || (reply.Outcome != HomeOutcome.NotHome && !mayBeFromThisQuery
+                    && (reply.IsReplayed || reply.WrittenRevision > 0)))
             {
                 await ConcludeAsync(site, reply, before: null, deadline);
                 return true;
@@ -190,33 +190,33 @@ var begun = request.Node.Time.GetTimestamp();
         return false;
     }
 
-    private async ValueTask WriteAtAsync(SiteRow site, bool isRetry, Deadline deadline)
+    private async ValueTask WriteAtHomeAsync(SiteRow site, bool isRetry, Deadline deadline)
     {
         if (channel.Lease != 0 && request.Options.When.Kind != PreconditionKind.RevisionIn)
         {
-            await request.RefuseAsync(ForeignLease(site));
+            await request.RejectAsync(ForeignLease(site));
             return;
         }
 
-        var (when, refusal) = HasTags ? await TranslateAsync(site, deadline) : (request.Options.When, null);
+        var (when, rejection) = HasTags ? await TranslateConditionAsync(site, deadline) : (request.Options.When, null);
         var lease = 0L;
-        if (refusal is null && channel.Lease != 0)
+        if (rejection is null && channel.Lease != 0)
         {
-            (lease, refusal) = await TranslateLeaseAsync(site, when, deadline);
+            (lease, rejection) = await TranslateLeaseAsync(site, when, deadline);
         }
 
-        if (refusal is not null && !(isRetry && refusal.Code == ProblemCode.PreconditionFailed))
+        if (rejection is not null && !(isRetry && rejection.Code == ProblemCode.PreconditionFailed))
         {
-            await request.RefuseAsync(refusal);
+            await request.RejectAsync(rejection);
             return;
         }
 
         // A retry's condition may fail because its own first attempt was applied. Only the home knows, so it is
         // queried.
-        var before = Find(_route.Key);
-        var reply = await channel.SendAsync(site, refusal is null ? when : _never, deadline, lease);
-        await (refusal is not null && reply.Outcome == HomeOutcome.Unmet
-            ? request.RefuseAsync(refusal)
+        var before = FindRow(_route.Key);
+        var reply = await channel.SendAsync(site, rejection is null ? when : _impossibleCondition, deadline, lease);
+        await (rejection is not null && reply.Outcome == HomeOutcome.Unmet
+            ? request.RejectAsync(rejection)
             : ConcludeAsync(site, reply, before, deadline));
     }
 
@@ -224,10 +224,10 @@ var begun = request.Node.Time.GetTimestamp();
     /// Translates the request's condition, whose entity tags are this cluster's revisions, to the home's revisions.
     /// Returns an error if it can't hold.
     /// </summary>
-    private async ValueTask<(Precondition When, Problem? Refusal)> TranslateAsync(SiteRow site, Deadline deadline)
+    private async ValueTask<(Precondition When, Problem? Refusal)> TranslateConditionAsync(SiteRow site, Deadline deadline)
     {
         // The client may have its tag from a node that is ahead of this one.
-        if (await request.Node.Gate.ConfirmAsync(deadline.Token) != Passage.Open)
+        if (await request.Node.Gate.ConfirmAsync(deadline.Token) != ReadGateResult.Open)
         {
             return (default, new Problem(
                 ProblemCode.NoLeader, "no leader could be confirmed in time; nothing was done")
@@ -235,7 +235,7 @@ var begun = request.Node.Time.GetTimestamp();
         }
 
         var (revision, tag, version) = FindVersion(_route.Key);
-        var unmet = Refusals.Precondition(request.Options, revision, tag);
+        var unmet = Rejections.Precondition(request.Options, revision, tag);
         var wantsMatch = request.Options.When.Kind == PreconditionKind.RevisionIn;
         if (request.Options.When.Accepts(tag) != wantsMatch)
         {
@@ -243,16 +243,16 @@ var begun = request.Node.Time.GetTimestamp();
             return (Precondition.None, wantsMatch ? unmet : null);
         }
 
-        var there = await channel.LookAsync(site, withVersion: true, deadline);
-        if (there.Outcome is not (HomeOutcome.Done or HomeOutcome.Absent))
+        var remote = await channel.QueryRowAsync(site, withVersion: true, deadline);
+        if (remote.Outcome is not (HomeOutcome.Done or HomeOutcome.Absent))
         {
-            return (default, NotDone(site, there));
+            return (default, NotDone(site, remote));
         }
 
-        return (wantsMatch, IsSame: there.Version == version) switch
+        return (wantsMatch, IsSame: remote.Version == version) switch
         {
-            (true, true) => (Precondition.RevisionIn(there.Tag), null),
-            (true, false) => (default, Overtaken(site)),
+            (true, true) => (Precondition.RevisionIn(remote.Tag), null),
+            (true, false) => (default, ChangedAtHome(site)),
             (false, true) => (default, unmet),
             (false, false) => (Precondition.None, null),
         };
@@ -265,62 +265,62 @@ var begun = request.Node.Time.GetTimestamp();
     private async ValueTask<(long Lease, Problem? Refusal)> TranslateLeaseAsync(
         SiteRow site, Precondition when, Deadline deadline)
     {
-        var there = await channel.LookAsync(site, withVersion: false, deadline);
-        if (there.Outcome is not (HomeOutcome.Done or HomeOutcome.Absent))
+        var remote = await channel.QueryRowAsync(site, withVersion: false, deadline);
+        if (remote.Outcome is not (HomeOutcome.Done or HomeOutcome.Absent))
         {
-            return (0, NotDone(site, there));
+            return (0, NotDone(site, remote));
         }
 
-        if (Find(_route.Key) is not { } row || !request.Options.When.Accepts(row.Revision) || !when.Accepts(there.Tag))
+        if (FindRow(_route.Key) is not { } row || !request.Options.When.Accepts(row.Revision) || !when.Accepts(remote.Tag))
         {
-            return (0, Overtaken(site));
+            return (0, ChangedAtHome(site));
         }
 
-        return row.Lease == channel.Lease && there.Lease != 0 ? (there.Lease, null) : (0, ForeignLease(site));
+        return row.Lease == channel.Lease && remote.Lease != 0 ? (remote.Lease, null) : (0, ForeignLease(site));
     }
 
     private async ValueTask ConcludeAsync(SiteRow site, HomeReply reply, Row? before, Deadline deadline)
     {
-        request.IsReplayed = reply.IsReplayed && request.Options.IsRepeatable;
+        request.IsReplayed = reply.IsReplayed && request.Options.IsRetryable;
         await (reply.Outcome switch
         {
-            HomeOutcome.Unsent => request.RefuseAsync(NotDone(site, reply)),
-            HomeOutcome.Unanswered => request.RefuseAsync(
-                Unknown($"the write was sent to the site {site.Name}, and no response came",
-                    request.Options.IsRepeatable)),
-            HomeOutcome.KeyReused when HasTags && site.Format < PageFormats.Second => request.RefuseAsync(
-                Unknown($"the site {site.Name} knows the write's key, and its version can't report the outcome",
+            HomeOutcome.Unsent => request.RejectAsync(NotDone(site, reply)),
+            HomeOutcome.Unanswered => request.RejectAsync(
+                OutcomeUnknown($"the write was sent to the site {site.Name}, and no response came",
+                    request.Options.IsRetryable)),
+            HomeOutcome.KeyReused when HasTags && site.Format < PageFormats.Second => request.RejectAsync(
+                OutcomeUnknown($"the site {site.Name} knows the write's key, and its version can't report the outcome",
                     isRetryable: false)),
-            HomeOutcome.Done => ShowAsync(site, reply, before, deadline),
+            HomeOutcome.Done => RespondWhenReplicatedAsync(site, reply, before, deadline),
             _ => channel.RelayAsync(reply),
         });
     }
 
-    private async ValueTask ShowAsync(SiteRow site, HomeReply reply, Row? before, Deadline deadline)
+    private async ValueTask RespondWhenReplicatedAsync(SiteRow site, HomeReply reply, Row? before, Deadline deadline)
     {
-        if ((reply.Written == 0
+        if ((reply.WrittenRevision == 0
             ? request.Node.Store.Applied.Revision
-            : await ArriveAsync(site, reply.Written, deadline)) is not { } arrived)
+            : await WaitForReplicationAsync(site, reply.WrittenRevision, deadline)) is not { } arrived)
         {
-            await request.RefuseAsync(
+            await request.RejectAsync(
                 new Problem(ProblemCode.DurabilityTimeout,
                     $"the write is applied at the site {site.Name}, and has not come here yet")
                 {
                     Outcome = ProblemOutcome.Applied,
-                    Retryable = request.Options.IsRepeatable,
+                    Retryable = request.Options.IsRetryable,
                 });
             return;
         }
 
         // Never return the revision of a later write: the client's next If-Match would overwrite a value that it has
         // not read.
-        var row = Find(reply.MadeKey ?? _route.Key);
-        var isOwn = row is not null && await IsOwnAsync(site, reply, row, before, deadline);
-        await channel.ShowAsync(reply, isOwn ? row!.Revision : arrived, row);
+        var row = FindRow(reply.GeneratedKey ?? _route.Key);
+        var isFromThisWrite = row is not null && await IsFromThisWriteAsync(site, reply, row, before, deadline);
+        await channel.RespondToWriteAsync(reply, isFromThisWrite ? row!.Revision : arrived, row);
     }
 
     /// <summary>Whether the row here is the one that this request wrote, and not that of a later writer.</summary>
-    private async ValueTask<bool> IsOwnAsync(SiteRow site, HomeReply written, Row row, Row? before, Deadline deadline)
+    private async ValueTask<bool> IsFromThisWriteAsync(SiteRow site, HomeReply written, Row row, Row? before, Deadline deadline)
     {
         if (_route.Key.Length == 0)
         {
@@ -334,18 +334,18 @@ var begun = request.Node.Time.GetTimestamp();
 
         // A former home may lack a write that is here already.
         var isFormer = site.Name != _route.Site?.Name;
-        var there = await channel.LookAsync(site, withVersion: isFormer, deadline);
-        return there.Tag > 0
-            && there.Tag == written.Tag
+        var remote = await channel.QueryRowAsync(site, withVersion: isFormer, deadline);
+        return remote.Tag > 0
+            && remote.Tag == written.Tag
             && (!isFormer
-                || (FindVersion(_route.Key) is var here && here.Tag == row.Revision && here.Version == there.Version));
+                || (FindVersion(_route.Key) is var here && here.Tag == row.Revision && here.Version == remote.Version));
     }
 
     /// <summary>Waits until this site has replicated another site's changes up to a revision.</summary>
     /// <returns>A local revision that includes them and is no row's entity tag; null on timeout.</returns>
-    private async ValueTask<long?> ArriveAsync(SiteRow site, long revision, Deadline deadline)
+    private async ValueTask<long?> WaitForReplicationAsync(SiteRow site, long revision, Deadline deadline)
     {
-        while (!deadline.IsOver)
+        while (!deadline.IsExpired)
         {
             long next;
             using (var rows = request.Node.Store.Read())
@@ -366,7 +366,7 @@ var begun = request.Node.Time.GetTimestamp();
         return null;
     }
 
-    private static Problem Overtaken(SiteRow site) =>
+    private static Problem ChangedAtHome(SiteRow site) =>
         new(ProblemCode.PreconditionFailed, $"the row was written at the site {site.Name} since; nothing changed", HeaderNames.IfMatch);
 
     /// <summary>
@@ -383,10 +383,10 @@ var begun = request.Node.Time.GetTimestamp();
             : (revision, 0, null);
     }
 
-    private Row? Find(byte[] key)
+    private Row? FindRow(byte[] key)
     {
         using var rows = request.Node.Store.Read();
-        return isOfRow && key.Length > 0 ? rows.Get(_route.Table, key, rows.Position.Revision) : null;
+        return isSingleRow && key.Length > 0 ? rows.Get(_route.Table, key, rows.Position.Revision) : null;
     }
 
     private SiteRow? FindSite(string name)

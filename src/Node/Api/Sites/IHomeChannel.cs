@@ -18,10 +18,10 @@ internal interface IHomeChannel
     ValueTask<HomeReply> SendAsync(SiteRow site, Precondition when, Deadline deadline, long lease = 0);
 
     /// <summary>Queries a site for the row's revision there, and optionally for the id of its version.</summary>
-    ValueTask<HomeReply> LookAsync(SiteRow site, bool withVersion, Deadline deadline);
+    ValueTask<HomeReply> QueryRowAsync(SiteRow site, bool withVersion, Deadline deadline);
 
     /// <summary>Serves the request in this cluster.</summary>
-    ValueTask AnswerHereAsync();
+    ValueTask RespondLocallyAsync();
 
     /// <summary>Relays a site's response to the client, without its entity tag.</summary>
     ValueTask RelayAsync(HomeReply reply);
@@ -30,7 +30,7 @@ internal interface IHomeChannel
     /// <param name="reply">The home's response.</param>
     /// <param name="revision">The revision that the write has here.</param>
     /// <param name="row">The row as it is here; null for none.</param>
-    ValueTask ShowAsync(HomeReply reply, long revision, Row? row);
+    ValueTask RespondToWriteAsync(HomeReply reply, long revision, Row? row);
 }
 
 /// <summary>The outcome of a request to another site.</summary>
@@ -70,7 +70,7 @@ internal enum HomeOutcome
 internal record HomeReply(HomeOutcome Outcome, string Why)
 {
     /// <summary>The site's revision that includes the request's writes; 0 when it wrote nothing.</summary>
-    public long Written { get; init; }
+    public long WrittenRevision { get; init; }
 
     /// <summary>The row's revision at that site; 0 for none.</summary>
     public long Tag { get; init; }
@@ -82,7 +82,7 @@ internal record HomeReply(HomeOutcome Outcome, string Why)
     public string? Version { get; init; }
 
     /// <summary>The key that the site generated; null for none.</summary>
-    public byte[]? MadeKey { get; init; }
+    public byte[]? GeneratedKey { get; init; }
 
     /// <summary>Whether the site knew the request from an earlier attempt.</summary>
     public bool IsReplayed { get; init; }

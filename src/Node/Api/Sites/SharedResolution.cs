@@ -17,7 +17,7 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
 {
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
-        caller.Require(Right.Write) ?? RequestAccess.OfRow(request, caller, TableName, key);
+        caller.Require(Right.Write) ?? RequestAccess.CheckRow(request, caller, TableName, key);
 
     /// <inheritdoc/>
     protected override Plan Prepare(RequestContext request, Table found, Moment moment)
@@ -25,26 +25,26 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
         var row = Array.Empty<byte>();
         if (value is { } json && RowInput.Read(found.Definition, json, moment, out row) is { } fault)
         {
-            return Plan.Refuse(Refusals.OfInput(fault));
+            return Plan.Reject(Rejections.OfInput(fault));
         }
 
-        if (CheckLength(request, row) is { } refused)
+        if (CheckLength(request, row) is { } rejected)
         {
-            return Plan.Refuse(refused);
+            return Plan.Reject(rejected);
         }
 
         if (ContextToken.Read(context, SharedRows.KeyOf(found.Name, key)) is not { } seen)
         {
-            return Plan.Refuse(Problem.Malformed(HeaderNames.Resolve, $"{HeaderNames.Resolve} is no context of this row: ?conflicts=true shows it"));
+            return Plan.Reject(Problem.Malformed(HeaderNames.Resolve, $"{HeaderNames.Resolve} is no context of this row: ?conflicts=true shows it"));
         }
 
         if (found.Definition.Sites.IsEmpty)
         {
-            return Plan.Refuse(new Problem(ProblemCode.TableConflict, $"{found.Name} is shared no longer; nothing was done", HeaderNames.Resolve));
+            return Plan.Reject(new Problem(ProblemCode.TableConflict, $"{found.Name} is shared no longer; nothing was done", HeaderNames.Resolve));
         }
 
         // The version gets its stamp when the entry is applied, because another write may be applied first.
-        return Plan.Propose(EntryCodec.EncodeTransactionOf(EntryFormats.OfLeaderless, new Transaction(
+        return Plan.Propose(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfLeaderless, new Transaction(
             found.Requirement is { } requirement ? [requirement] : [],
             Condition.From(found.Name, key, request.Options.When) is { } condition ? [condition] : [],
             [new Operation.MergeRow(found.Name, SharedRecord.Resolve(key, seen, value is null ? (ReadOnlyMemory<byte>?)null : row).ToArray())],
@@ -54,11 +54,11 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
-        if (outcome is Outcome.Transacted { Succeeded: false, Results: [OperationResult.Ranged standing] })
+        if (outcome is Outcome.Transacted { Succeeded: false, Results: [OperationResult.Ranged current] })
         {
             return new Result.Refused(
-                Refusals.Precondition(
-                    request.Options, outcome.Revision, standing.Rows is [var row] ? row.Revision : 0));
+                Rejections.Precondition(
+                    request.Options, outcome.Revision, current.Rows is [var row] ? row.Revision : 0));
         }
 
         if (outcome is not Outcome.Transacted { Succeeded: true } done)
@@ -73,6 +73,6 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
 
         using var rows = request.Node.Store.Read();
         var version = done.Revision < rows.OldestRevision ? null : rows.Get(TableName, key, done.Revision)?.Version;
-        return new Result.Written(done.Revision, version ?? 1, WasThere: true);
+        return new Result.Written(done.Revision, version ?? 1, Existed: true);
     }
 }

@@ -15,7 +15,7 @@ internal static class SharedTransactionSize
     /// Transactions up to this size always pass: a write of one large row can't be split, and a low disk elsewhere must
     /// not stop this site.
     /// </summary>
-    private const long AlwaysAccepted = 3L * Transaction.MaximumMadeValueLength;
+    private const long AlwaysAccepted = 3L * Transaction.MaximumComputedValueLength;
 
     /// <summary>About the length of a tombstone without its key.</summary>
     private const int TombstoneBytes = 64;
@@ -28,17 +28,17 @@ internal static class SharedTransactionSize
             .GroupBy(static one => one.Site, static one => one.Name);
         foreach (var shared in tablesBySite)
         {
-            if (node.Sites?.LinkOf(shared.Key)?.MaxWeight is not { } told)
+            if (node.Sites?.LinkOf(shared.Key)?.MaxWeight is not { } reported)
             {
                 continue;
             }
 
-            var maximum = Math.Max(told, AlwaysAccepted);
+            var maximum = Math.Max(reported, AlwaysAccepted);
             if (Exceeds(rows, transaction.Then, shared, maximum) || Exceeds(rows, transaction.Else, shared, maximum))
             {
                 return new Problem(
                     ProblemCode.DiskFull,
-                    $"the disks of the site {shared.Key} can accept a transaction of {ByteSize.Show(maximum)} with the "
+                    $"the disks of the site {shared.Key} can accept a transaction of {ByteSize.Format(maximum)} with the "
                     + "rows that it replaces, and this one is longer; nothing was done: split it, or give that site's "
                     + "disks more space");
             }
@@ -67,7 +67,7 @@ internal static class SharedTransactionSize
     }
 
     /// <summary>
-    /// Estimates the weight that <see cref="ChangeParts"/> will count at the other site. Each changed row is sent in
+    /// Estimates the weight that <see cref="ChangeChunks"/> will count at the other site. Each changed row is sent in
     /// full.
     /// </summary>
     private static long WeightOf(IRowReader rows, Operation operation, TouchedKeys keys)

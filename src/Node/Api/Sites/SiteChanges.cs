@@ -20,9 +20,9 @@ internal sealed class SiteChanges(
     /// <summary>
     /// The pause after writes that are irrelevant to the site, so that a busy cluster does not poll once per write.
     /// </summary>
-    private static readonly TimeSpan _rest = TimeSpan.FromMilliseconds(15);
+    private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(15);
 
-    private static readonly TimeSpan _confirmation = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _confirmationTimeout = TimeSpan.FromSeconds(2);
 
     private byte Format => Math.Min(accepted.Format, PageFormats.OfNode(request.Node.Options.StateVersion));
 
@@ -34,8 +34,8 @@ internal sealed class SiteChanges(
             ?? (request.Node.Store.Applied.Revision < revision ? Problem.Malformed("at", "at is a revision that has happened") : null)
             ?? Read(changes => page = changes.Copy(table, revision, after, withLost: !isDigest));
         await (page is null
-            ? request.RefuseAsync(problem ?? TableChecks.Absent(table, "copy"))
-            : AnswerAsync(isDigest ? page.ToDigest() : page));
+            ? request.RejectAsync(problem ?? TableChecks.Absent(table, "copy"))
+            : RespondAsync(isDigest ? page.ToDigest() : page));
     }
 
     /// <summary>
@@ -45,7 +45,7 @@ internal sealed class SiteChanges(
     {
         using var deadline = request.StartDeadline();
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, request.Aborted, request.Node.Health.Ending);
-        var isLast = request.Options.Wait == TimeSpan.Zero;
+        var isLastPoll = request.Options.Wait == TimeSpan.Zero;
 var moved = false;
         var first = from;
 var before = (HistoryMark?)null;
@@ -53,92 +53,92 @@ var before = (HistoryMark?)null;
         {
             // A node that is cut off from its cluster must not say that there is nothing new.
             SitePage page = null!;
-SharedChanges read = null!;
-            var problem = (isLast ? await ConfirmAsync() : null)
+SitePageBuilder read = null!;
+            var problem = (isLastPoll ? await ConfirmAsync() : null)
                 ?? Read(changes => (page, read) = (changes.Follow(from), changes));
             if (problem is not null)
             {
-                await request.RefuseAsync(problem);
+                await request.RejectAsync(problem);
                 return;
             }
 
             moved |= page.Head.Moved;
             before = from == first ? page.Head.Before : before;
-            if (isLast || read.MetDefinition || !page.Changes.IsEmpty || page.Head.Next <= page.Head.Revision)
+            if (isLastPoll || read.MetDefinition || !page.Changes.IsEmpty || page.Head.Next <= page.Head.Revision)
             {
                 page = page with { Head = page.Head with { Moved = moved, Before = before } };
-                await (read.HasRest ? AnswerInPartsAsync(page, read) : AnswerAsync(page));
+                await (read.HasRest ? RespondInChunksAsync(page, read) : RespondAsync(page));
                 return;
             }
 
             if (page.Head.Next > from)
             {
-                await Task.Delay(_rest, request.Node.Time, stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(_pause, request.Node.Time, stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 
             from = page.Head.Next;
-            isLast = stop.IsCancellationRequested || await request.Node.Gate.WaitForRevisionAsync(from, stop.Token) != Passage.Open;
+            isLastPoll = stop.IsCancellationRequested || await request.Node.Gate.WaitForRevisionAsync(from, stop.Token) != ReadGateResult.Open;
         }
     }
 
     private async ValueTask<Problem?> ConfirmAsync()
     {
-        using var limit = new CancellationTokenSource(_confirmation, request.Node.Time);
+        using var limit = new CancellationTokenSource(_confirmationTimeout, request.Node.Time);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, request.Aborted, request.Node.Health.Ending);
-        return await request.Node.Gate.ConfirmAsync(stop.Token) == Passage.Open
+        return await request.Node.Gate.ConfirmAsync(stop.Token) == ReadGateResult.Open
             ? null
             : new Problem(ProblemCode.NotCaughtUp, "no leader confirms that this node has the newest changes") { Retryable = true };
     }
 
-    private Problem? Read(Action<SharedChanges> read)
+    private Problem? Read(Action<SitePageBuilder> read)
     {
         using var rows = request.Node.Store.Read();
-        if (OwnSite.Read(rows) is not { } own || SiteRow.Read(rows, name) is not { } site)
+        if (OwnSite.Read(rows) is not { } localSite || SiteRow.Read(rows, name) is not { } site)
         {
             return OwnSite.Read(rows)?.Name == name
                 ? new Problem(ProblemCode.Conflict, $"this cluster is called {name} itself: each site needs a name of its own")
                 : SiteRemoval.Absent(name) with { Detail = $"it has no link to {name}: 'raftctl site add' links both directions" };
         }
 
-        if (own.Cluster != request.Node.Options.ClusterId)
+        if (localSite.Cluster != request.Node.Options.ClusterId)
         {
             return new Problem(ProblemCode.NotCaughtUp, "this site was restored, and has no new id yet") { Retryable = true };
         }
 
         if (site.IsSuspended)
         {
-            return new Problem(ProblemCode.Conflict, ShareAdvice.OfRestored(own.Name));
+            return new Problem(ProblemCode.Conflict, ShareAdvice.OfRestored(localSite.Name));
         }
 
         if (site.Id != 0 && (lineage ?? site.Lineage) != site.Lineage)
         {
             return new Problem(
-                ProblemCode.Conflict, $"{own.Name} knows another cluster as {name}. If that one is lost, run 'raftctl site remove {name}' at {own.Name} and link the two again");
+                ProblemCode.Conflict, $"{localSite.Name} knows another cluster as {name}. If that one is lost, run 'raftctl site remove {name}' at {localSite.Name} and link the two again");
         }
 
-        read(new SharedChanges(
-            rows, request.Node.Definitions, own, site, id, request.Node.Consensus.Clock)
+        read(new SitePageBuilder(
+            rows, request.Node.Definitions, localSite, site, id, request.Node.Consensus.Clock)
         { Format = Format });
         return null;
     }
 
-    private ValueTask AnswerInPartsAsync(SitePage page, SharedChanges changes)
+    private ValueTask RespondInChunksAsync(SitePage page, SitePageBuilder changes)
     {
         // The remaining chunks are read into the buffer of the first changes, so those are copied.
         page = page with { Changes = page.Changes.ToArray() };
         var rest = changes.ReadRest(request.Node.Store);
         // A site of an older version must see in the first byte whether it can read the complete page.
         var isTooNew = Format < PageFormats.Second && rest.Any(_ => changes.NeedsFormat > Format);
-        return isTooNew ? AnswerAsync(page with { Format = changes.NeedsFormat }) : AnswerAsync(page, rest);
+        return isTooNew ? RespondAsync(page with { Format = changes.NeedsFormat }) : RespondAsync(page, rest);
     }
 
-    private ValueTask AnswerAsync(SitePage page, IEnumerable<ReadOnlyMemory<byte>>? rest = null)
+    private ValueTask RespondAsync(SitePage page, IEnumerable<ReadOnlyMemory<byte>>? rest = null)
     {
         var head = accepted.List is { } known && request.Node.Sites is { } sites
-            ? sites.Told.Shorten(name, known, page.Head)
+            ? sites.SentTableLists.Shorten(name, known, page.Head)
             : page.Head;
-        head = Format >= PageFormats.Third ? head with { MaxWeight = RoomForWrites.MaxMerge(request.Node) } : head;
-        return request.AnswerAsync(
+        head = Format >= PageFormats.Third ? head with { MaxWeight = DiskSpaceChecks.MaxMerge(request.Node) } : head;
+        return request.RespondAsync(
             new Result.SitePageRead(page with { Head = head, Format = Math.Max(page.Format, Format) }, rest));
     }
 }

@@ -8,12 +8,12 @@ namespace RaftCluster.Node.Api;
 internal static class SiteListing
 {
     public static ValueTask RunAsync(RequestContext request) =>
-        RequestAccess.OfRole(request, Right.Monitor) is { } forbidden ? request.RefuseAsync(forbidden) : ListAsync(request);
+        RequestAccess.CheckRight(request, Right.Monitor) is { } forbidden ? request.RejectAsync(forbidden) : ListAsync(request);
 
     /// <summary>Starts a comparison with a site, and then lists the sites.</summary>
     public static ValueTask CompareAsync(RequestContext request, string site) =>
-        RequestAccess.OfRole(request, Right.Admin) is { } forbidden
-            ? request.RefuseAsync(forbidden)
+        RequestAccess.CheckRight(request, Right.Admin) is { } forbidden
+            ? request.RejectAsync(forbidden)
             : ListAsync(request, site);
 
     private static ValueTask ListAsync(RequestContext request, string? compared = null) =>
@@ -30,13 +30,13 @@ internal static class SiteListing
             return new Result.Refused(SiteRemoval.Absent(compared));
         }
 
-        var own = OwnSite.Read(rows);
-var sites = request.Node.Sites!.Survey(rows);
+        var localSite = OwnSite.Read(rows);
+var sites = request.Node.Sites!.GetStatuses(rows);
 var conflicts = request.Node.Store.Conflicts;
-        var unlinked = SharedChanges.Tables(rows, request.Node.Definitions).SelectMany(static table => table.Definition.Sites).Distinct()
-            .Where(name => name != own?.Name && sites.TrueForAll(site => site.Row.Name != name)).ToList();
+        var unlinked = SitePageBuilder.SharedTables(rows, request.Node.Definitions).SelectMany(static table => table.Definition.Sites).Distinct()
+            .Where(name => name != localSite?.Name && sites.TrueForAll(site => site.Row.Name != name)).ToList();
         return new Result.SitesListed(
-                rows.Position.Revision, own, sites, unlinked, conflicts.Open, conflicts.Lost.Values.Sum(),
+                rows.Position.Revision, localSite, sites, unlinked, conflicts.Open, conflicts.Lost.Values.Sum(),
                 request.Node.Sites.Warnings.Find(rows));
     });
 }

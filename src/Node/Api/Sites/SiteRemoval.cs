@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Api;
 internal sealed class SiteRemoval(string name)
     : PlainWrite(EntryCodec.EncodeTransaction(Transaction.Of(
         new Operation.Delete(SystemTables.Sites, Encoding.UTF8.GetBytes(name)),
-        new Operation.Delete(SystemTables.Sites, SiteRow.KeyOfCopied(name)),
+        new Operation.Delete(SystemTables.Sites, SiteRow.KeyOfLeaderlessRow(name)),
         StagedParts.Drop(name))))
 {
     /// <inheritdoc/>

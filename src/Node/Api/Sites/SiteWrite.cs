@@ -9,41 +9,41 @@ namespace RaftCluster.Node.Api;
 /// <param name="urls">The HTTP APIs of its nodes; none for this cluster's own name.</param>
 internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
 {
-    private const int MostSites = 8;
+    private const int MaxSites = 8;
 
     /// <inheritdoc/>
     public override Plan Prepare(RequestContext request)
     {
         using var rows = request.Node.Store.Read();
-        var (own, others) = SiteRow.ReadAll(rows);
+        var (localSite, others) = SiteRow.ReadAll(rows);
         var known = others.FirstOrDefault(other => other.Name == name);
-        if (urls.IsEmpty ? known is not null : own?.Name == name)
+        if (urls.IsEmpty ? known is not null : localSite?.Name == name)
         {
-            return Plan.Refuse(new Problem(ProblemCode.Conflict, urls.IsEmpty
+            return Plan.Reject(new Problem(ProblemCode.Conflict, urls.IsEmpty
                 ? $"{name} is another site already; nothing was done"
                 : $"{name} is this cluster's own name; nothing was done"));
         }
 
-        if (urls.IsEmpty && own is not null && own.Name != name && (!others.IsEmpty || SharedChanges.Tables(rows, request.Node.Definitions).Any()))
+        if (urls.IsEmpty && localSite is not null && localSite.Name != name && (!others.IsEmpty || SitePageBuilder.SharedTables(rows, request.Node.Definitions).Any()))
         {
-            return Plan.Refuse(new Problem(ProblemCode.Conflict, $"this site is known to others as {own.Name}: unshare its tables and remove them first; nothing was done"));
+            return Plan.Reject(new Problem(ProblemCode.Conflict, $"this site is known to others as {localSite.Name}: unshare its tables and remove them first; nothing was done"));
         }
 
-        if (!urls.IsEmpty && known is null && others.Length >= MostSites - 1)
+        if (!urls.IsEmpty && known is null && others.Length >= MaxSites - 1)
         {
-            return Plan.Refuse(new Problem(ProblemCode.Conflict, $"at most {MostSites} sites are linked, this one among them; nothing was done"));
+            return Plan.Reject(new Problem(ProblemCode.Conflict, $"at most {MaxSites} sites are linked, this one among them; nothing was done"));
         }
 
         // The link may advance its position meanwhile. Rolling that back is harmless: applying a change twice has no
         // effect.
         var put = urls.IsEmpty
-            ? (OwnSite.For(name, request.Node.Options.ClusterId, own) with { SetBackTime = null }).ToPut()
+            ? (OwnSite.For(name, request.Node.Options.ClusterId, localSite) with { SetBackTime = null }).ToPut()
             : ((known ?? new SiteRow(urls, 0, [])) with { Name = name, Urls = urls, IsSuspended = false }).ToPut();
         // Naming a restored cluster confirms that it is that site, so its links resume. It also clears old warnings.
         var resumed = others.Where(other => urls.IsEmpty && (other.IsSuspended || other.GapTime is not null))
             .Select(static other => (other with { IsSuspended = false, GapTime = null }).ToPut());
         return Plan.Propose(
-            EntryCodec.EncodeTransactionOf(EntryFormats.OfLeaderless, Transaction.Of([put, .. resumed])));
+            EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfLeaderless, Transaction.Of([put, .. resumed])));
     }
 
     /// <inheritdoc/>

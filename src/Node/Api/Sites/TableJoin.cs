@@ -16,10 +16,10 @@ internal sealed class TableJoin(string site, string table) : Write
     public override Plan Prepare(RequestContext request)
     {
         using var rows = request.Node.Store.Read();
-        var own = OwnSite.Read(rows);
-        if (own?.Name != site)
+        var localSite = OwnSite.Read(rows);
+        if (localSite?.Name != site)
         {
-            return Refuse($"{site} is not this cluster's own name");
+            return Reject($"{site} is not this cluster's own name");
         }
 
         var found = request.Node.Definitions.Find(rows, table, rows.Position.Revision);
@@ -27,37 +27,37 @@ internal sealed class TableJoin(string site, string table) : Write
         var lineage = TableLineage.Of(text, found?.Definition.Sharing ?? default);
         if (found is { Definition.Sites.IsEmpty: true })
         {
-            return Refuse($"{table} is not shared: run 'raftctl table share' first");
+            return Reject($"{table} is not shared: run 'raftctl table share' first");
         }
 
         // A mistyped name must not leave a permission for a later table.
         var isKnown = found is not null
-            || request.Node.Sites!.Survey(rows).Exists(other => other.Link.Told.Any(told => told.Name == table));
-        if (own.Rules is null || !lineage.IsNew || !isKnown)
+            || request.Node.Sites!.GetStatuses(rows).Exists(other => other.Link.AdvertisedTables.Any(remote => remote.Name == table));
+        if (localSite.Rules is null || !lineage.IsNew || !isKnown)
         {
-            return Refuse($"{table} does not wait to join another site's table");
+            return Reject($"{table} does not wait to join another site's table");
         }
 
-        if (found is not null && MergeDefinition.HasSums(found.Definition) && SiteIds.BeganWithRows(lineage.Base))
+        if (found is not null && MergeDefinition.HasSums(found.Definition) && SiteIds.StartedWithRows(lineage.Base))
         {
-            return Refuse(ShareAdvice.OfOldRows(table, hasSums: true));
+            return Reject(ShareAdvice.OfOldRows(table, hasSums: true));
         }
 
         var unchanged = new TableRequirement(table, found?.Revision ?? 0);
         var join = (lineage with { MayJoin = true }).ToReplace(unchanged, revision);
-        return Plan.Propose(EntryCodec.EncodeTransactionOf(EntryFormats.OfSharedExpiry, join));
+        return Plan.Propose(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfSharedExpiry, join));
     }
 
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
     {
         Outcome.Transacted { Succeeded: true, Results: [OperationResult.Written written] } done =>
-            new Result.Written(done.Revision, written.Version, WasThere: true),
+            new Result.Written(done.Revision, written.Version, Existed: true),
         Outcome.Transacted => new Result.Refused(
             new Problem(ProblemCode.Conflict, $"{table} has joined another site's table meanwhile; nothing was done")),
         _ => throw new InvariantException($"no answer for {outcome}"),
     };
 
-    private static Plan Refuse(string why) =>
-        Plan.Refuse(new Problem(ProblemCode.Conflict, $"{why}; nothing was done"));
+    private static Plan Reject(string why) =>
+        Plan.Reject(new Problem(ProblemCode.Conflict, $"{why}; nothing was done"));
 }

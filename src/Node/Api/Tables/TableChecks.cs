@@ -34,7 +34,7 @@ internal static class TableChecks
     public static TableDefinition? Stored(RequestContext request, string table)
     {
         using var rows = request.Node.Store.Read();
-        return request.Node.Definitions.FindWhole(rows, table, rows.Position.Revision)?.Definition;
+        return request.Node.Definitions.FindWithQuota(rows, table, rows.Position.Revision)?.Definition;
     }
 
     /// <summary>Rejects the removal of a table that is built in or shared.</summary>

@@ -8,10 +8,10 @@ namespace RaftCluster.Node.Api;
 /// <summary>Removes a table and all of its rows, in one revision.</summary>
 internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(table, KeyRange.All)
 {
-    private static readonly TimeSpan _longestForAll = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _maxWaitForAllReplicas = TimeSpan.FromSeconds(1);
 
     /// <inheritdoc/>
-    protected override Transaction First
+    protected override Transaction BaseTransaction
     {
         get
         {
@@ -42,10 +42,10 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
     public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
     {
         Outcome.Transacted { Succeeded: true, Results: [OperationResult.Deleted { Existed: true }, OperationResult.RangeDeleted rows] } done =>
-            AfterCopies(request, new Result.Dropped(done.Revision, rows.Count)),
+            AfterReplicasKnow(request, new Result.Dropped(done.Revision, rows.Count)),
         Outcome.Transacted { Succeeded: true } absent =>
             new Result.Refused(TableChecks.Absent(TableName) with { Revision = absent.Revision }),
-        Outcome.Transacted { Succeeded: false } refused => new Result.Refused(TableRefusal.Of(request, refused)),
+        Outcome.Transacted { Succeeded: false } rejected => new Result.Refused(TableRejection.Of(request, rejected)),
         _ => throw new InvariantException($"no answer for {outcome}"),
     };
 
@@ -58,21 +58,21 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
     /// The log does not order the writes of a table without a leader, so its drop is complete only when the replicas
     /// know of it.
     /// </summary>
-    private Result AfterCopies(RequestContext request, Result.Dropped dropped)
+    private Result AfterReplicasKnow(RequestContext request, Result.Dropped dropped)
     {
         using var rows = request.Node.Store.Read();
         var before = dropped.Revision - 1;
         return before >= rows.OldestRevision && request.Node.Definitions.Find(rows, TableName, before) is { Definition.Leaderless: not null } old
-            ? new Result.Pending(AwaitCopiesAsync(request, old.Created, PlacementRows.Find(rows, old, before), dropped))
+            ? new Result.Pending(AwaitReplicasAsync(request, old.Created, PlacementRows.Find(rows, old, before), dropped))
             : dropped;
     }
 
-    private static async Task<Result> AwaitCopiesAsync(
+    private static async Task<Result> AwaitReplicasAsync(
         RequestContext request, long created, TableLayout? layout, Result.Dropped dropped)
     {
         using var deadline = request.StartDeadline();
-        var forAll = TimeSpan.FromTicks(Math.Min(_longestForAll.Ticks, deadline.Left.Ticks / 2));
-        return await request.Node.Leaderless!.Drops.WaitAsync(created, layout, forAll, deadline.Token)
+        var waitForAll = TimeSpan.FromTicks(Math.Min(_maxWaitForAllReplicas.Ticks, deadline.Remaining.Ticks / 2));
+        return await request.Node.Leaderless!.Drops.WaitAsync(created, layout, waitForAll, deadline.Token)
             ? dropped
             : new Result.Refused(new Problem(ProblemCode.DurabilityTimeout, "the table is dropped, but too few of its replicas know that yet")
             {

@@ -8,16 +8,16 @@ internal sealed class TableLookup(string table) : Lookup
 {
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
-        caller.Require(Right.Read) ?? RequestAccess.OfTable(caller, table);
+        caller.Require(Right.Read) ?? RequestAccess.CheckTable(caller, table);
 
     /// <inheritdoc/>
     protected override Result Find(RequestContext request, IRowReader view, long revision)
     {
-        var found = request.Node.Definitions.FindWhole(view, table, revision);
+        var found = request.Node.Definitions.FindWithQuota(view, table, revision);
 var newest = view.Position.Revision;
-        if (Refusals.OfIfMatch(request.Options, found?.Revision ?? 0, newest) is { } refused)
+        if (Rejections.OfIfMatch(request.Options, found?.Revision ?? 0, newest) is { } rejected)
 {
-return new Result.Refused(refused);
+return new Result.Refused(rejected);
 }
 
 if (found is null)
@@ -33,7 +33,7 @@ return new Result.TableFound(newest, found, found.IsBuiltIn ? SizeIn(view, table
 internal sealed class TableListing : Lookup
 {
     /// <inheritdoc/>
-    public override Problem? Authorize(RequestContext request, Caller caller) => RequestAccess.OfRole(request, Right.Read);
+    public override Problem? Authorize(RequestContext request, Caller caller) => RequestAccess.CheckRight(request, Right.Read);
 
     /// <inheritdoc/>
     protected override Result Find(RequestContext request, IRowReader view, long revision)
@@ -41,7 +41,7 @@ internal sealed class TableListing : Lookup
         var definitions = request.Node.Definitions;
         var tables = definitions.All(view, revision)
             .Where(static table => table.Name != TableNames.KeyValue)
-            .Prepend(definitions.FindWhole(view, TableNames.KeyValue, revision)!);
+            .Prepend(definitions.FindWithQuota(view, TableNames.KeyValue, revision)!);
         return new Result.TablesListed(view.Position.Revision, revision, [.. tables.Select(table => (table, SizeIn(view, table.Name)))]);
     }
 }

@@ -14,7 +14,7 @@ namespace RaftCluster.Node.Api;
 /// Creates a table, or changes its definition. The leader merges the requested definition with the stored one, decides
 /// its sharing and its placement, and proposes the result on condition that the stored one is unchanged.
 /// </summary>
-internal sealed class TablePut(string table, StatedDefinition stated, bool isForced) : Write
+internal sealed class TablePut(string table, StatedDefinition specified, bool isForced) : Write
 {
     private const string PlacedAtVoters =
         "n is the number of voters, and the table is placed, so a read replica that joins later gets rows unless it "
@@ -36,24 +36,24 @@ internal sealed class TablePut(string table, StatedDefinition stated, bool isFor
     public override async ValueTask<Decision> DecideAsync(
         RequestContext request, IdempotencyOptions? key, Deadline deadline)
     {
-        if (stated.Definition.Leaderless is { N: > 0 } wanted && request.Node.Leaderless is { } node)
+        if (specified.Definition.Leaderless is { N: > 0 } requested && request.Node.Leaderless is { } node)
         {
             // A new cluster chooses its state version here, and what n means depends on that.
-            var refusal = await request.Node.Consensus.AllowAsync(EntryFormats.OfLeaderless, deadline.Token);
-            if (refusal is null && WantsPlacement(request, wanted, node.Copies))
+            var rejection = await request.Node.Consensus.AllowAsync(EntryFormats.OfLeaderless, deadline.Token);
+            if (rejection is null && WantsPlacement(request, requested, node.Replicas))
             {
-                refusal = await request.Node.Consensus.AllowAsync(EntryFormats.OfPlacement, deadline.Token);
-                _mayPlace = refusal is null && request.Node.Store.Applied.Revision < CopyKey.PlacedBefore / 4 * 3;
+                rejection = await request.Node.Consensus.AllowAsync(EntryFormats.OfPlacement, deadline.Token);
+                _mayPlace = rejection is null && request.Node.Store.Applied.Revision < StorageKeys.PlacedTableIdLimit / 4 * 3;
             }
 
-            if (refusal is not (null or Proposal.TooNew))
+            if (rejection is not (null or Proposal.TooNew))
             {
-                return new Decision(refusal, null);
+                return new Decision(rejection, null);
             }
 
             if (_mayPlace)
             {
-                await node.Placement.MeetMembersAsync(deadline.Left / 2, deadline.Token);
+                await node.Placement.PollMembersAsync(deadline.Remaining / 2, deadline.Token);
             }
         }
 
@@ -64,51 +64,51 @@ internal sealed class TablePut(string table, StatedDefinition stated, bool isFor
     public override Plan Prepare(RequestContext request)
     {
         using var rows = request.Node.Store.Read();
-        var found = request.Node.Definitions.FindWhole(rows, table, rows.Position.Revision);
+        var found = request.Node.Definitions.FindWithQuota(rows, table, rows.Position.Revision);
         var when = request.Options.When;
-        var wanted = stated.Definition;
+        var requested = specified.Definition;
         if (found is not null
             && KeepsSharing(request, found.Definition)
-            && SharingChange.Complete(found.Definition, ref wanted) is { } unfit)
+            && SharingChange.Complete(found.Definition, ref requested) is { } sharingError)
         {
-            return Plan.Refuse(new Problem(ProblemCode.TableConflict, $"{unfit.Place} {unfit.Detail}", unfit.Place));
+            return Plan.Reject(new Problem(ProblemCode.TableConflict, $"{sharingError.Path} {sharingError.Detail}", sharingError.Path));
         }
 
-        var after = wanted;
+        var after = requested;
         // A failed precondition is reported in preference to a conflict that may result from it.
         if (found is not null
             && when.Accepts(found.Revision)
-            && DefinitionChange.Decide(found.Definition, wanted, out after) is { } fault)
+            && DefinitionChange.Decide(found.Definition, requested, out after) is { } fault)
         {
-            return Plan.Refuse(new Problem(ProblemCode.TableConflict, $"{fault.Place} {fault.Detail}", fault.Place));
+            return Plan.Reject(new Problem(ProblemCode.TableConflict, $"{fault.Path} {fault.Detail}", fault.Path));
         }
 
-        if (Place(request, found, ref after, out var layout) is { } beyond)
+        if (DecidePlacement(request, found, ref after, out var layout) is { } placementProblem)
         {
-            return Plan.Refuse(beyond);
+            return Plan.Reject(placementProblem);
         }
 
-        if (SharingChange.Decide(rows, found, isForced, ref after) is { } belongs)
+        if (SharingChange.Decide(rows, found, isForced, ref after) is { } sharingConflict)
         {
-            return Plan.Refuse(new Problem(ProblemCode.TableConflict, $"{belongs.Place} {belongs.Detail}", belongs.Place));
+            return Plan.Reject(new Problem(ProblemCode.TableConflict, $"{sharingConflict.Path} {sharingConflict.Detail}", sharingConflict.Path));
         }
 
         after = SharingChange.KeepRules(rows, found?.Definition, after);
         _endsSharing = found is { Definition.Sites.IsEmpty: false } && after.Sites.IsEmpty;
         _isPlacedAtVoters = found is null && after.Leaderless is { Partitions: > 0 }
-            && wanted.Leaderless is { Partitions: 0 } asked && asked.N == request.Node.Leaderless?.Copies;
-        _notes = DefinitionNotes.Of(stated, found?.Definition, after);
+            && requested.Leaderless is { Partitions: 0 } requestedSettings && requestedSettings.N == request.Node.Leaderless?.Replicas;
+        _notes = DefinitionNotes.Of(specified, found?.Definition, after);
         var hidden = HiddenColumns.WarningsOf(rows, table, found?.Definition, after);
         _notes = _notes with { Warnings = _notes.Warnings.AddRange(hidden) };
         var stored = DefinitionWriter.Stored(after);
         var growth = Definitions.BytesOf(table, stored.Length) - (found?.Bytes ?? 0);
-        var most = request.Node.Definitions.Most;
+        var max = request.Node.Definitions.MaxBytes;
         if (growth > 0 && !_endsSharing && when.Accepts(found?.Revision ?? 0)
-            && Definitions.BytesIn(rows) + growth > most)
+            && Definitions.BytesIn(rows) + growth > max)
         {
-            return Plan.Refuse(new Problem(
+            return Plan.Reject(new Problem(
                 ProblemCode.TooLarge,
-                $"the definitions of all tables would take more than {ByteSize.Show(most)}, which is 1/32 of the "
+                $"the definitions of all tables would take more than {ByteSize.Format(max)}, which is 1/32 of the "
                 + "node's heap; nothing was done: drop tables, shorten defaults, or give the nodes more memory"));
         }
 
@@ -119,14 +119,14 @@ internal sealed class TablePut(string table, StatedDefinition stated, bool isFor
             [new Operation.Range(SystemTables.Tables, _key, (byte[])[.. _key, 0], Limit: 1, KeysOnly: true)]);
         if (after is { Leaderless: null, Sites.IsEmpty: true, Conflicts: ConflictRule.Merge })
         {
-            return Plan.Propose(EntryCodec.EncodeTransactionOf(EntryFormats.OfUploads, define));
+            return Plan.Propose(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfUploads, define));
         }
 
         // For a shared table or one without a leader, use a newer format. A node of an older version would treat it as
         // an ordinary table.
         return Plan.Propose(after.Leaderless is null && after.Sites.IsEmpty && found?.Definition.Sites.IsEmpty != false
             ? EntryCodec.EncodeTransaction(define)
-            : EntryCodec.EncodeTransactionOf(FormatOf(after), define));
+            : EntryCodec.EncodeTransactionWithFormat(FormatOf(after), define));
     }
 
     /// <summary>
@@ -136,19 +136,19 @@ internal sealed class TablePut(string table, StatedDefinition stated, bool isFor
     /// </summary>
     private bool KeepsSharing(RequestContext request, TableDefinition before) =>
         !before.Sites.IsEmpty
-        && !stated.HasSites
-        && stated.Definition.Leaderless is null
+        && !specified.HasSites
+        && specified.Definition.Leaderless is null
         && request.Options is not { IfMatch.Any: false };
 
     /// <summary>Whether a numeric <c>n</c> requests a placed table.</summary>
-    private bool WantsPlacement(RequestContext request, LeaderlessSettings wanted, int voters)
+    private bool WantsPlacement(RequestContext request, LeaderlessSettings requested, int voters)
     {
         if (RequestRouter.Find(request.Node, table) is { } found)
         {
             return found.Definition.Leaderless?.Partitions > 0;
         }
 
-        if (wanted.Partitions > 0 || wanted.N != voters)
+        if (requested.Partitions > 0 || requested.N != voters)
         {
             return true;
         }
@@ -163,7 +163,7 @@ internal sealed class TablePut(string table, StatedDefinition stated, bool isFor
     /// <summary>
     /// Decides the numbers of replicas of a table without a leader, and chooses the first layout of a new placed table.
     /// </summary>
-    private Problem? Place(RequestContext request, Table? found, ref TableDefinition definition, out Operation[] layout)
+    private Problem? DecidePlacement(RequestContext request, Table? found, ref TableDefinition definition, out Operation[] layout)
     {
         layout = [];
         if (definition.Leaderless is not { } options)
@@ -173,10 +173,10 @@ internal sealed class TablePut(string table, StatedDefinition stated, bool isFor
 
         var node = request.Node.Leaderless;
         var size = new ClusterSize(
-            node?.Copies ?? options.N ?? int.MaxValue, _mayPlace ? node!.Placement.Able : 0, _mayPlace);
+            node?.Replicas ?? options.N ?? int.MaxValue, _mayPlace ? node!.Placement.MembersWithWeight : 0, _mayPlace);
         if (PlacedDefinition.Decide(found?.Definition.Leaderless, size, ref options) is { } fault)
         {
-            return Problem.Malformed(fault.Place, $"{fault.Place} {fault.Detail}");
+            return Problem.Malformed(fault.Path, $"{fault.Path} {fault.Detail}");
         }
 
         definition = definition with { Leaderless = options };
@@ -205,7 +205,7 @@ internal sealed class TablePut(string table, StatedDefinition stated, bool isFor
     {
         Outcome.Transacted { Succeeded: true, Results: [OperationResult.Written written, ..] } done =>
             Defined(request, done.Revision, written.Version),
-        Outcome.Transacted { Succeeded: false } refused => new Result.Refused(TableRefusal.Of(request, refused)),
+        Outcome.Transacted { Succeeded: false } rejected => new Result.Refused(TableRejection.Of(request, rejected)),
         _ => throw new InvariantException($"no answer for {outcome}"),
     };
 
@@ -219,19 +219,19 @@ internal sealed class TablePut(string table, StatedDefinition stated, bool isFor
             OperatorWarnings.Defined(request.Node.Log, table, warning);
         }
 
-        return new Result.TableDefined(revision, version, WasThere: table == TableNames.KeyValue, _notes);
+        return new Result.TableDefined(revision, version, Existed: table == TableNames.KeyValue, _notes);
     }
 }
 
 /// <summary>The error for a write of a definition whose precondition does not hold.</summary>
-internal static class TableRefusal
+internal static class TableRejection
 {
-    public static Problem Of(RequestContext request, Outcome.Transacted refused)
+    public static Problem Of(RequestContext request, Outcome.Transacted rejected)
     {
-        var standing = refused.Results is [OperationResult.Ranged { Rows: [var row] }] ? row.Revision : 0;
-        return Refusals.Precondition(request.Options, refused.Revision, standing) with
+        var currentRevision = rejected.Results is [OperationResult.Ranged { Rows: [var row] }] ? row.Revision : 0;
+        return Rejections.Precondition(request.Options, rejected.Revision, currentRevision) with
         {
-            Detail = standing > 0 ? $"the table is at revision {standing}; nothing changed" : "the table is not defined; nothing changed",
+            Detail = currentRevision > 0 ? $"the table is at revision {currentRevision}; nothing changed" : "the table is not defined; nothing changed",
         };
     }
 }

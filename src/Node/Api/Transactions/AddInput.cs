@@ -5,10 +5,10 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>The operation that adds to a number: <c>{"op":"add","key":"a","by":1}</c>.</summary>
-internal sealed class AddInput(OperationHead head, Operation.Add stated) : OperationInput(head)
+internal sealed class AddInput(OperationHead head, Operation.Add parsed) : OperationInput(head)
 {
     /// <inheritdoc/>
-    public override Operation Stated => stated;
+    public override Operation Parsed => parsed;
 
     /// <summary>Parses the operation's members.</summary>
     public static AddInput Read(ObjectReader reader, OperationHead head)
@@ -21,9 +21,9 @@ internal sealed class AddInput(OperationHead head, Operation.Add stated) : Opera
             reader.Fail("column", "is missing: a row has several");
         }
 
-        if (column is not null && Column.CheckName(column) is { } wrong)
+        if (column is not null && Column.CheckName(column) is { } error)
         {
-            reader.Fail("column", wrong);
+            reader.Fail("column", error);
         }
 
         return new(head, new Operation.Add(head.Table, key, column, amount));
@@ -32,15 +32,15 @@ internal sealed class AddInput(OperationHead head, Operation.Add stated) : Opera
     /// <inheritdoc/>
     public override Fault? Bind(Table table, Moment moment, out Operation bound)
     {
-        bound = stated;
-        if (stated.Column is not { } column || table.Definition.IsFree)
+        bound = parsed;
+        if (parsed.Column is not { } column || table.Definition.IsFree)
         {
             return null;
         }
 
         // Use the newer format only if the cluster has it already, because an add must not raise the state version.
         var knowsHidden = moment.StateVersion >= EntryFormats.OfHiddenSummands;
-        bound = stated with
+        bound = parsed with
         {
             MustExist = !table.Definition.MayHaveOnly(column),
             Missing = table.Definition.EarlierOf(column),
@@ -60,7 +60,7 @@ internal sealed class AddInput(OperationHead head, Operation.Add stated) : Opera
 
     private static byte[] ReadAmount(ObjectReader reader)
     {
-        if (reader.Take("by") is not { } by)
+        if (reader.Optional("by") is not { } by)
         {
             return "1"u8.ToArray();
         }
@@ -75,7 +75,7 @@ internal sealed class AddInput(OperationHead head, Operation.Add stated) : Opera
 
     /// <summary>A column that was added to a table is nullable, or has a value for earlier rows.</summary>
     private static HiddenValues HiddenIn(TableDefinition definition, string column) =>
-        (definition.PlaceOf(column) is >= 0 and var at ? definition.Columns[at] : null) switch
+        (definition.IndexOf(column) is >= 0 and var at ? definition.Columns[at] : null) switch
         {
             { Type: ColumnType.Number, Nullable: true } => HiddenValues.OtherTypes,
             { Type: ColumnType.Number, Earlier: not null } => HiddenValues.OtherTypesAndNull,
@@ -84,10 +84,10 @@ internal sealed class AddInput(OperationHead head, Operation.Add stated) : Opera
 
     private static Fault? CheckSummand(TableDefinition definition, string column)
     {
-        var at = definition.PlaceOf(column);
+        var at = definition.IndexOf(column);
         if (at < 0)
 {
-return definition.Unknown(column) with { Place = "column" };
+return definition.UnknownColumn(column) with { Path = "column" };
 }
 
 if (definition.Columns[at].Type is ColumnType.Number or ColumnType.Any)

@@ -5,10 +5,10 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>The operation that appends to a value: <c>{"op":"append","key":"a","value":"…"}</c>.</summary>
-internal sealed class AppendInput(OperationHead head, Operation.Append stated) : OperationInput(head)
+internal sealed class AppendInput(OperationHead head, Operation.Append parsed) : OperationInput(head)
 {
     /// <inheritdoc/>
-    public override Operation Stated => stated;
+    public override Operation Parsed => parsed;
 
     /// <summary>Parses the operation's members.</summary>
     public static AppendInput Read(ObjectReader reader, OperationHead head)
@@ -19,15 +19,15 @@ internal sealed class AppendInput(OperationHead head, Operation.Append stated) :
         }
 
         var key = reader.RequiredKey(head.Table);
-        var value = OpaqueValue.Read(reader, head.LongestValue);
+        var value = OpaqueValue.Read(reader, head.MaxValueLength);
         var contentType = reader.Text("contentType");
-        if (contentType is not null && MediaTypes.Check(contentType) is { } wrong)
+        if (contentType is not null && MediaTypes.Check(contentType) is { } error)
         {
-            reader.Fail("contentType", wrong);
+            reader.Fail("contentType", error);
         }
 
-        var longest = Math.Min(head.LongestValue, Transaction.MaximumMadeValueLength);
-        return new(head, new Operation.Append(head.Table, key, value, contentType, longest));
+        var maxLength = Math.Min(head.MaxValueLength, Transaction.MaximumComputedValueLength);
+        return new(head, new Operation.Append(head.Table, key, value, contentType, maxLength));
     }
 
     /// <inheritdoc/>

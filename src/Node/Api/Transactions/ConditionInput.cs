@@ -9,35 +9,35 @@ namespace RaftCluster.Node.Api;
 /// revision, version, created, exists, value (or value64), or a column's value. A value of <c>kv</c> is compared
 /// bytewise with a JSON string, and numerically with a JSON number.
 /// </summary>
-/// <param name="Place">Its path in the request body, for errors.</param>
+/// <param name="Path">Its path in the request body, for errors.</param>
 /// <param name="Table">The table's name.</param>
 /// <param name="Key">The key of the row that it tests.</param>
 /// <param name="Bind">Builds the conditions to propose, once the table is known.</param>
-internal sealed record ConditionInput(string Place, string Table, byte[] Key, Binding<IReadOnlyList<Condition>> Bind)
+internal sealed record ConditionInput(string Path, string Table, byte[] Key, Binding<IReadOnlyList<Condition>> Bind)
 {
     private static readonly string[] _subjects = ["revision", "version", "created", "exists", "value", "value64", "column"];
 
     /// <summary>Whether it compares a value of <c>kv</c> as a number.</summary>
-    public bool IsOfAmount { get; private init; }
+    public bool ComparesAmount { get; private init; }
 
     /// <summary>Whether it compares a revision or a version, which differ between sites.</summary>
-    public bool IsOfHistory { get; private init; }
+    public bool ComparesHistory { get; private init; }
 
     /// <summary>Reads a condition.</summary>
-    public static Fault? Read(JsonElement json, string place, out ConditionInput condition)
+    public static Fault? Read(JsonElement json, string path, out ConditionInput condition)
     {
         var reader = new ObjectReader(json);
         var table = TableOf(reader);
         var key = reader.RequiredKey(table);
         var comparison = ReadComparison(reader);
         var subject = Subject(reader);
-        var isOfAmount = subject == "value" && !TableNames.HasObjects(table) && reader.Kind("value") == JsonValueKind.Number;
+        var comparesAmount = subject == "value" && !TableNames.HasObjects(table) && reader.Kind("value") == JsonValueKind.Number;
         var bind = subject is null ? null
-            : isOfAmount ? Always(Condition.OnAmount(table, key, comparison, JsonText.Of(reader.Take("value")!.Value)))
+            : comparesAmount ? Always(Condition.OnAmount(table, key, comparison, JsonText.Of(reader.Optional("value")!.Value)))
             : Read(reader, subject, table, key, comparison);
         reader.End();
-        condition = new ConditionInput(place, table, key, bind!) { IsOfAmount = isOfAmount, IsOfHistory = subject is "revision" or "version" or "created" };
-        return reader.Fault?.In(place);
+        condition = new ConditionInput(path, table, key, bind!) { ComparesAmount = comparesAmount, ComparesHistory = subject is "revision" or "version" or "created" };
+        return reader.Fault?.In(path);
     }
 
     /// <summary>Reads the name of a table; the default is <c>kv</c>.</summary>
@@ -55,22 +55,22 @@ internal sealed record ConditionInput(string Place, string Table, byte[] Key, Bi
     /// <summary>The name of the member that is tested; null unless there is exactly one.</summary>
     private static string? Subject(ObjectReader reader)
     {
-        var stated = _subjects.Where(reader.Has).ToList();
-        if (stated.Contains("column"))
+        var present = _subjects.Where(reader.Has).ToList();
+        if (present.Contains("column"))
         {
-            stated.Remove("value");
+            present.Remove("value");
         }
 
-        if (stated.Count == 1)
+        if (present.Count == 1)
         {
-            return stated[0];
+            return present[0];
         }
 
         reader.Fail(
-            stated.Count == 0 ? "" : stated[1],
-            stated.Count == 0
+            present.Count == 0 ? "" : present[1],
+            present.Count == 0
                 ? $"specifies nothing to check: one of {string.Join(", ", _subjects)}"
-                : $"can't be combined with {stated[0]}: a condition checks one thing");
+                : $"can't be combined with {present[0]}: a condition checks one thing");
         return null;
     }
 
@@ -100,7 +100,7 @@ internal sealed record ConditionInput(string Place, string Table, byte[] Key, Bi
                     reader.Fail("op", "is eq or ne: a row is there or not");
                 }
 
-                return Always(Condition.OnNumber(table, key, ConditionSubject.Exists, comparison, reader.Switch(subject) ? 1 : 0));
+                return Always(Condition.OnNumber(table, key, ConditionSubject.Exists, comparison, reader.Flag(subject) ? 1 : 0));
             case "revision":
                 return OnNumber(reader, subject, ConditionSubject.Revision, table, key, comparison);
             case "version":
@@ -121,14 +121,14 @@ internal sealed record ConditionInput(string Place, string Table, byte[] Key, Bi
 
     private static Binding<IReadOnlyList<Condition>> OnNumber(
         ObjectReader reader, string name, ConditionSubject subject, string table, byte[] key, Comparison comparison) =>
-        Always(Condition.OnNumber(table, key, subject, comparison, reader.Whole(name, 0, long.MaxValue) ?? 0));
+        Always(Condition.OnNumber(table, key, subject, comparison, reader.Integer(name, 0, long.MaxValue) ?? 0));
 
     private static Binding<IReadOnlyList<Condition>> OnColumn(ObjectReader reader, byte[] key, Comparison comparison)
     {
         var column = reader.Text("column") ?? "";
-        if (Column.CheckName(column) is { } wrong)
+        if (Column.CheckName(column) is { } error)
         {
-            reader.Fail("column", wrong);
+            reader.Fail("column", error);
         }
 
         if (!reader.Has("value"))
@@ -136,12 +136,12 @@ internal sealed record ConditionInput(string Place, string Table, byte[] Key, Bi
             reader.Fail("value", "is missing: what is the column compared with?");
         }
 
-        var value = reader.Take("value");
+        var value = reader.Optional("value");
         return (Table table, Moment _, out IReadOnlyList<Condition> bound) =>
         {
             bound = [Of(table, key, column, comparison, value!.Value)];
-            return !table.Definition.IsFree && table.Definition.PlaceOf(column) < 0
-                ? table.Definition.Unknown(column) with { Place = "column" }
+            return !table.Definition.IsFree && table.Definition.IndexOf(column) < 0
+                ? table.Definition.UnknownColumn(column) with { Path = "column" }
                 : CheckType(table.Definition, column, value.Value)?.In("value");
         };
     }
@@ -159,7 +159,7 @@ internal sealed record ConditionInput(string Place, string Table, byte[] Key, Bi
             reader.Fail("op", "is eq for a whole row; compare its columns one by one");
         }
 
-        var value = reader.Take("value") ?? default;
+        var value = reader.Optional("value") ?? default;
         return (Table table, Moment _, out IReadOnlyList<Condition> bound) =>
         {
             bound = [];
@@ -178,9 +178,9 @@ internal sealed record ConditionInput(string Place, string Table, byte[] Key, Bi
     {
         foreach (var member in row.EnumerateObject())
         {
-            var fault = definition.PlaceOf(member.Name) < 0
-                ? definition.Unknown(member.Name)
-                : CheckType(definition, member.Name, member.Value)?.In(Places.Member("", member.Name));
+            var fault = definition.IndexOf(member.Name) < 0
+                ? definition.UnknownColumn(member.Name)
+                : CheckType(definition, member.Name, member.Value)?.In(JsonPaths.Member("", member.Name));
             if (fault is not null)
             {
                 return fault;
@@ -218,8 +218,8 @@ internal sealed record ConditionInput(string Place, string Table, byte[] Key, Bi
             return null;
         }
 
-        var type = definition.Columns[definition.PlaceOf(column)].Type;
-        return type.Holds(value)
+        var type = definition.Columns[definition.IndexOf(column)].Type;
+        return type.Accepts(value)
             ? null
             : new Fault("", $"is {ColumnTypes.Describe(value)}, but the column '{column}' is of type {type.Name()}");
     }

@@ -5,10 +5,10 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>The operation that deletes a row: <c>{"op":"delete","key":"a"}</c>.</summary>
-internal sealed class DeleteInput(OperationHead head, Operation.Delete stated) : OperationInput(head)
+internal sealed class DeleteInput(OperationHead head, Operation.Delete parsed) : OperationInput(head)
 {
     /// <inheritdoc/>
-    public override Operation Stated => stated;
+    public override Operation Parsed => parsed;
 
     /// <summary>Parses the operation's members.</summary>
     public static DeleteInput Read(ObjectReader reader, OperationHead head) =>

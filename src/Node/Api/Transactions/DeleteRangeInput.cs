@@ -5,16 +5,16 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>The operation that deletes a range: <c>{"op":"deleteRange","prefix":"a/"}</c>.</summary>
-internal sealed class DeleteRangeInput(OperationHead head, Operation.DeleteRange stated) : OperationInput(head)
+internal sealed class DeleteRangeInput(OperationHead head, Operation.DeleteRange parsed) : OperationInput(head)
 {
     /// <inheritdoc/>
-    public override Operation Stated => stated;
+    public override Operation Parsed => parsed;
 
     /// <summary>Parses the operation's members.</summary>
     public static DeleteRangeInput Read(ObjectReader reader, OperationHead head)
     {
         var range = reader.Range(head.Table);
-        var all = reader.Switch("all");
+        var all = reader.Flag("all");
         if (!all && range.Start.IsEmpty && range.End.IsEmpty)
         {
             reader.Fail("", "names every row: to remove them all, say \"all\":true");

@@ -5,10 +5,10 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>The operation that reads a row: <c>{"op":"get","key":"a"}</c>.</summary>
-internal sealed class GetInput(OperationHead head, Operation.Get stated) : OperationInput(head)
+internal sealed class GetInput(OperationHead head, Operation.Get parsed) : OperationInput(head)
 {
     /// <inheritdoc/>
-    public override Operation Stated => stated;
+    public override Operation Parsed => parsed;
 
     /// <summary>Parses the operation's members.</summary>
     public static GetInput Read(ObjectReader reader, OperationHead head) =>

@@ -5,10 +5,10 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>The operation that merges JSON into a row: <c>{"op":"patch","key":"a","value":{…}}</c>.</summary>
-internal sealed class MergePatchInput(OperationHead head, Operation.Patch stated, JsonElement value) : OperationInput(head)
+internal sealed class MergePatchInput(OperationHead head, Operation.Patch parsed, JsonElement value) : OperationInput(head)
 {
     /// <inheritdoc/>
-    public override Operation Stated => stated;
+    public override Operation Parsed => parsed;
 
     /// <summary>Parses the operation's members.</summary>
     public static MergePatchInput Read(ObjectReader reader, OperationHead head) =>
@@ -17,7 +17,7 @@ internal sealed class MergePatchInput(OperationHead head, Operation.Patch stated
     /// <inheritdoc/>
     public override Fault? Bind(Table table, Moment moment, out Operation bound)
     {
-        var patch = stated;
+        var patch = parsed;
         var fault = PatchInput.Bind(table.Definition, value, moment, ref patch);
         bound = patch;
         return fault?.In("value");

@@ -28,18 +28,18 @@ internal static class OpaqueValue
     }
 
     /// <summary>Reads a value that will be stored, and checks its length.</summary>
-    public static byte[] Read(ObjectReader reader, int longest)
+    public static byte[] Read(ObjectReader reader, int maxLength)
     {
         var value = Read(reader);
-        if (value.Length > longest)
+        if (value.Length > maxLength)
         {
-            reader.Fail(TooLong(longest));
+            reader.Fail(TooLong(maxLength));
         }
 
         return value;
     }
 
     /// <summary>The error for a value that exceeds the node's limit.</summary>
-    public static Fault TooLong(int longest) =>
-        new("value", string.Create(CultureInfo.InvariantCulture, $"has more than {longest} bytes"), FaultKind.TooLong);
+    public static Fault TooLong(int maxLength) =>
+        new("value", string.Create(CultureInfo.InvariantCulture, $"has more than {maxLength} bytes"), ValidationErrorKind.TooLong);
 }

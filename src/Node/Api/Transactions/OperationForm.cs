@@ -23,7 +23,7 @@ internal sealed record OperationForm(string Name, OperationEffect Effect, Func<O
     ];
 
     /// <summary>Reads the member <c>op</c>; null when it names no known operation.</summary>
-    public static OperationForm? Take(ObjectReader reader)
+    public static OperationForm? ReadOp(ObjectReader reader)
     {
         var name = reader.Text("op") ?? "";
         foreach (var form in All)

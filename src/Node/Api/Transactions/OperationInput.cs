@@ -13,8 +13,8 @@ internal abstract class OperationInput(OperationHead head)
     /// <summary>The members that every operation has.</summary>
     public OperationHead Head => head;
 
-    /// <inheritdoc cref="OperationHead.Place"/>
-    public string Place => head.Place;
+    /// <inheritdoc cref="OperationHead.Path"/>
+    public string Path => head.Path;
 
     /// <inheritdoc cref="OperationHead.Table"/>
     public string Table => head.Table;
@@ -26,23 +26,23 @@ internal abstract class OperationInput(OperationHead head)
     /// The operation as parsed, before binding. Access is checked against its keys, so binding must not touch any
     /// others.
     /// </summary>
-    public abstract Operation Stated { get; }
+    public abstract Operation Parsed { get; }
 
     /// <summary>Whether the cluster generates the key of the row that it writes.</summary>
-    public virtual bool MakesKey => false;
+    public virtual bool GeneratesKey => false;
 
     /// <summary>The lease that it names or creates.</summary>
     public virtual LeaseChoice Lease => default;
 
     /// <summary>Parses an operation from the unread members of an object.</summary>
     /// <param name="reader">The object.</param>
-    /// <param name="place">Its path in the request body, for errors.</param>
-    /// <param name="longestValue">The maximum length of a value, in bytes.</param>
+    /// <param name="path">Its path in the request body, for errors.</param>
+    /// <param name="maxValueLength">The maximum length of a value, in bytes.</param>
     /// <param name="operation">The operation; meaningless after an error.</param>
-    public static Fault? Read(ObjectReader reader, string place, int longestValue, out OperationInput operation)
+    public static Fault? Read(ObjectReader reader, string path, int maxValueLength, out OperationInput operation)
     {
         operation = null!;
-        var form = OperationForm.Take(reader);
+        var form = OperationForm.ReadOp(reader);
         var table = ConditionInput.TableOf(reader);
         if (form?.Effect != OperationEffect.Reads && TableChecks.CheckWritable("table", table) is not null)
         {
@@ -51,17 +51,17 @@ internal abstract class OperationInput(OperationHead head)
 
         if (reader.Fault is null)
         {
-            operation = form!.Read(reader, new OperationHead(form, place, table, longestValue));
+            operation = form!.Read(reader, new OperationHead(form, path, table, maxValueLength));
             reader.End();
         }
 
-        return reader.Fault?.In(place);
+        return reader.Fault?.In(path);
     }
 
     /// <inheritdoc cref="Binding{T}"/>
     public virtual Fault? Bind(Table table, Moment moment, out Operation bound)
     {
-        bound = Stated;
+        bound = Parsed;
         return null;
     }
 
@@ -81,7 +81,7 @@ internal abstract class OperationInput(OperationHead head)
 
 /// <summary>The members that every operation has, and the node's limit on values.</summary>
 /// <param name="Form">Which operation it is.</param>
-/// <param name="Place">Its path in the request body, for errors.</param>
+/// <param name="Path">Its path in the request body, for errors.</param>
 /// <param name="Table">The table's name.</param>
-/// <param name="LongestValue">The maximum length of a value, in bytes.</param>
-internal readonly record struct OperationHead(OperationForm Form, string Place, string Table, int LongestValue);
+/// <param name="MaxValueLength">The maximum length of a value, in bytes.</param>
+internal readonly record struct OperationHead(OperationForm Form, string Path, string Table, int MaxValueLength);

@@ -9,16 +9,16 @@ namespace RaftCluster.Node.Api;
 /// The operation that writes a row: <c>{"op":"put","key":"a","value":"…"}</c>. Without a key, the cluster generates
 /// one.
 /// </summary>
-internal sealed class PutInput(OperationHead head, Operation.Put stated, JsonElement? row) : OperationInput(head)
+internal sealed class PutInput(OperationHead head, Operation.Put parsed, JsonElement? row) : OperationInput(head)
 {
     /// <inheritdoc/>
-    public override Operation Stated => stated;
+    public override Operation Parsed => parsed;
 
     /// <inheritdoc/>
-    public override bool MakesKey => stated.Key.IsEmpty;
+    public override bool GeneratesKey => parsed.Key.IsEmpty;
 
     /// <inheritdoc/>
-    public override LeaseChoice Lease => stated.Lease;
+    public override LeaseChoice Lease => parsed.Lease;
 
     /// <summary>Parses the operation's members.</summary>
     public static PutInput Read(ObjectReader reader, OperationHead head)
@@ -30,11 +30,11 @@ internal sealed class PutInput(OperationHead head, Operation.Put stated, JsonEle
             return new(head, new Operation.Put(head.Table, key, default, SystemTables.ContentType, lease), reader.Required("value"));
         }
 
-        var value = OpaqueValue.Read(reader, head.LongestValue);
+        var value = OpaqueValue.Read(reader, head.MaxValueLength);
         var contentType = reader.Text("contentType");
-        if (contentType is not null && MediaTypes.Check(contentType) is { } wrong)
+        if (contentType is not null && MediaTypes.Check(contentType) is { } error)
         {
-            reader.Fail("contentType", wrong);
+            reader.Fail("contentType", error);
         }
 
         return new(head, new Operation.Put(head.Table, key, value, contentType, lease), row: null);
@@ -43,15 +43,15 @@ internal sealed class PutInput(OperationHead head, Operation.Put stated, JsonEle
     /// <inheritdoc/>
     public override Fault? Bind(Table table, Moment moment, out Operation bound)
     {
-        bound = stated;
+        bound = parsed;
         if (row is null)
         {
-            bound = MakesKey ? stated with { Key = NewKey(moment) } : stated;
+            bound = GeneratesKey ? parsed with { Key = NewKey(moment) } : parsed;
             return null;
         }
 
         var isRevision = table.Definition.Key == TableKey.Revision;
-        if (isRevision && !MakesKey)
+        if (isRevision && !GeneratesKey)
         {
             return new Fault("key", $"can't be given: {table.Name} makes its keys itself; to change a row, patch it");
         }
@@ -61,8 +61,8 @@ internal sealed class PutInput(OperationHead head, Operation.Put stated, JsonEle
             return fault.In("value");
         }
 
-        bound = stated with { Key = MakesKey && !isRevision ? NewKey(moment) : stated.Key, Value = value, KeyIsRevision = isRevision };
-        return value.Length <= Head.LongestValue ? null : OpaqueValue.TooLong(Head.LongestValue);
+        bound = parsed with { Key = GeneratesKey && !isRevision ? NewKey(moment) : parsed.Key, Value = value, KeyIsRevision = isRevision };
+        return value.Length <= Head.MaxValueLength ? null : OpaqueValue.TooLong(Head.MaxValueLength);
     }
 
     /// <inheritdoc/>
@@ -70,7 +70,7 @@ internal sealed class PutInput(OperationHead head, Operation.Put stated, JsonEle
     {
         var written = (OperationResult.Written)result;
         WriteVersion(json, revision, written.Version);
-        if (MakesKey)
+        if (GeneratesKey)
         {
             json.WriteString("key", written.Key.Span);
         }
@@ -97,9 +97,9 @@ internal sealed class PutInput(OperationHead head, Operation.Put stated, JsonEle
             return new LeaseChoice(id ?? 0, 0);
         }
 
-        if (LeaseChecks.ReadRowTtl(ttl, out var milliseconds) is { } wrong)
+        if (LeaseChecks.ReadRowTtl(ttl, out var milliseconds) is { } error)
         {
-            reader.Fail("ttl", wrong.Detail.StartsWith("ttl ", StringComparison.Ordinal) ? wrong.Detail[4..] : wrong.Detail);
+            reader.Fail("ttl", error.Detail.StartsWith("ttl ", StringComparison.Ordinal) ? error.Detail[4..] : error.Detail);
         }
 
         return new LeaseChoice(0, milliseconds);

@@ -5,18 +5,18 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>The operation that reads a range: <c>{"op":"range","prefix":"a/","limit":10}</c>.</summary>
-internal sealed class RangeInput(OperationHead head, Operation.Range stated) : OperationInput(head)
+internal sealed class RangeInput(OperationHead head, Operation.Range parsed) : OperationInput(head)
 {
     /// <inheritdoc/>
-    public override Operation Stated => stated;
+    public override Operation Parsed => parsed;
 
     /// <summary>Parses the operation's members.</summary>
     public static RangeInput Read(ObjectReader reader, OperationHead head)
     {
         var range = reader.Range(head.Table);
-        var limit = (int)(reader.Whole("limit", 1, Operation.Range.MaximumLimit) ?? Operation.Range.MaximumLimit);
-        var keys = reader.Switch("keys");
-var count = reader.Switch("count");
+        var limit = (int)(reader.Integer("limit", 1, Operation.Range.MaximumLimit) ?? Operation.Range.MaximumLimit);
+        var keys = reader.Flag("keys");
+var count = reader.Flag("count");
         var order = reader.Text("order");
         if (order is not (null or "asc" or "desc"))
         {
@@ -30,10 +30,10 @@ var count = reader.Switch("count");
     public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, RowOutput rows)
     {
         var ranged = (OperationResult.Ranged)result;
-        if (!stated.CountOnly)
+        if (!parsed.CountOnly)
         {
             json.WriteStartArray("items");
-            rows(json, stated.Table, ranged.Rows.AsSpan(), stated.KeysOnly);
+            rows(json, parsed.Table, ranged.Rows.AsSpan(), parsed.KeysOnly);
             json.WriteEndArray();
         }
 

@@ -15,7 +15,7 @@ internal static class ResultWriter
     /// <param name="transacted">The transaction's outcome.</param>
     /// <param name="operations">The operations of the branch that was taken.</param>
     /// <param name="rows">Writes the rows that were read.</param>
-    public static byte[] Show(
+    public static byte[] ToJson(
         Outcome.Transacted transacted, ImmutableArray<OperationInput> operations, RowOutput rows) =>
         JsonText.Write(json =>
         {
@@ -48,7 +48,7 @@ internal static class ResultWriter
     }
 
     /// <summary>Writes the members that describe the result of a transaction's only operation.</summary>
-    public static void WriteOnly(Utf8JsonWriter json, Outcome.Transacted transacted, OperationInput operation)
+    public static void WriteSingle(Utf8JsonWriter json, Outcome.Transacted transacted, OperationInput operation)
     {
         Invariant.Holds(transacted.Results.Length == 1 && !operation.IsRead, "it is one operation, which writes");
         var result = transacted.Results[0];

@@ -77,7 +77,7 @@ internal static class RowMembers
     {
         if (reader.Kind(name) != JsonValueKind.String)
         {
-            return reader.Whole(name, 1, long.MaxValue);
+            return reader.Integer(name, 1, long.MaxValue);
         }
 
         var id = Numbers.Read(reader.Text(name)!, 1, long.MaxValue);

@@ -16,44 +16,44 @@ internal sealed record TransactionInput(
     /// <summary>
     /// The maximum size of a branch's rows, in bytes. Defaults can make them far longer than the body.
     /// </summary>
-    public static long MostRowBytes { get; } = MemoryPlan.OfProcess.TransactionRows;
+    public static long MaxRowBytes { get; } = MemoryPlan.OfProcess.TransactionRows;
 
     /// <summary>Parses a transaction from JSON that was already checked to be strict.</summary>
-    public static Fault? Read(JsonElement json, int longestValue, out TransactionInput transaction) =>
-        Read(new ObjectReader(json), longestValue, out transaction);
+    public static Fault? Read(JsonElement json, int maxValueLength, out TransactionInput transaction) =>
+        Read(new ObjectReader(json), maxValueLength, out transaction);
 
     /// <summary>Parses a transaction from the unread members of an object.</summary>
     /// <param name="reader">The object.</param>
-    /// <param name="longestValue">The maximum length of a value, in bytes.</param>
+    /// <param name="maxValueLength">The maximum length of a value, in bytes.</param>
     /// <param name="transaction">The parsed result.</param>
-    /// <param name="place">Its path in the request body; empty when it is the whole body.</param>
-    public static Fault? Read(ObjectReader reader, int longestValue, out TransactionInput transaction, string place = "")
+    /// <param name="path">Its path in the request body; empty when it is the whole body.</param>
+    public static Fault? Read(ObjectReader reader, int maxValueLength, out TransactionInput transaction, string path = "")
     {
-        transaction = new TransactionInput([], [], []) { Place = place };
-        var conditions = reader.Take("if");
-var then = reader.Take("then");
-var otherwise = reader.Take("else");
+        transaction = new TransactionInput([], [], []) { Path = path };
+        var conditions = reader.Optional("if");
+var then = reader.Optional("then");
+var otherwise = reader.Optional("else");
         reader.End();
         if (reader.Fault is { } fault)
         {
-            return fault.In(place);
+            return fault.In(path);
         }
 
-        ReadItem<OperationInput> operation = (JsonElement item, string place, out OperationInput read) =>
-            OperationInput.Read(new ObjectReader(item), place, longestValue, out read);
+        ReadItem<OperationInput> operation = (JsonElement item, string path, out OperationInput read) =>
+            OperationInput.Read(new ObjectReader(item), path, maxValueLength, out read);
         ImmutableArray<OperationInput> thens = [];
         ImmutableArray<OperationInput> elses = [];
-        fault = ReadList<ConditionInput>(transaction.PlaceOf("if"), conditions, ConditionInput.Read, out var ifs)
-            ?? ReadList(transaction.PlaceOf("then"), then, operation, out thens)
-            ?? ReadList(transaction.PlaceOf("else"), otherwise, operation, out elses);
+        fault = ReadList<ConditionInput>(transaction.PathOf("if"), conditions, ConditionInput.Read, out var ifs)
+            ?? ReadList(transaction.PathOf("then"), then, operation, out thens)
+            ?? ReadList(transaction.PathOf("else"), otherwise, operation, out elses);
         transaction = transaction with { If = ifs, Then = thens, Else = elses };
-        return fault ?? transaction.CheckTogether();
+        return fault ?? transaction.CheckLimits();
     }
 
     /// <summary>Its path in the request body; empty when it is the whole body.</summary>
-    public string Place { get; init; } = "";
+    public string Path { get; init; } = "";
 
-    private string PlaceOf(string member) => Places.Join(Place, member);
+    private string PathOf(string member) => JsonPaths.Join(Path, member);
 
     /// <summary>Whether neither branch changes anything.</summary>
     public bool OnlyReads => Then.All(operation => operation.IsRead) && Else.All(operation => operation.IsRead);
@@ -63,7 +63,7 @@ var otherwise = reader.Take("else");
 
     /// <summary>The keys that its conditions and either branch may read or write.</summary>
     public IEnumerable<TouchedKeys> Touches() => If.Select(condition => TouchedKeys.Row(condition.Table, condition.Key, writes: false))
-        .Concat(Then.Concat(Else).SelectMany(operation => operation.Stated.Touches()));
+        .Concat(Then.Concat(Else).SelectMany(operation => operation.Parsed.Touches()));
 
     /// <summary>The existing leases that it may put rows on.</summary>
     public IEnumerable<long> Leases() => Then.Concat(Else).Select(operation => operation.Lease.Id).Where(id => id > 0);
@@ -74,8 +74,8 @@ var otherwise = reader.Take("else");
         || Else.Any(static operation => operation.Table == SystemTables.Tokens);
 
     /// <summary>The tables that it names, each once.</summary>
-    public IEnumerable<(string Table, string Place)> Tables() => If.Select(condition => (condition.Table, condition.Place))
-        .Concat(Then.Concat(Else).Select(operation => (operation.Table, operation.Place)))
+    public IEnumerable<(string Table, string Place)> Tables() => If.Select(condition => (condition.Table, condition.Path))
+        .Concat(Then.Concat(Else).Select(operation => (operation.Table, operation.Path)))
         .DistinctBy(named => named.Item1);
 
     /// <summary>Builds the transaction to propose, from the definitions of its tables.</summary>
@@ -87,7 +87,7 @@ var otherwise = reader.Take("else");
         {
             if (condition.Bind(tables[condition.Table], moment, out var bound) is { } fault)
             {
-                return fault.In(condition.Place);
+                return fault.In(condition.Path);
             }
 
             conditions.AddRange(bound);
@@ -95,13 +95,13 @@ var otherwise = reader.Take("else");
 
         if (conditions.Count > Transaction.MaximumOperations)
         {
-            return new Fault(PlaceOf("if"), $"compares more than {Transaction.MaximumOperations} columns and other things");
+            return new Fault(PathOf("if"), $"compares more than {Transaction.MaximumOperations} columns and other things");
         }
 
         ImmutableArray<Operation> otherwise = [];
-        if ((Bind(Then, tables, moment, out var then) ?? Bind(Else, tables, moment, out otherwise)) is { } wrong)
+        if ((Bind(Then, tables, moment, out var then) ?? Bind(Else, tables, moment, out otherwise)) is { } error)
         {
-            return wrong;
+            return error;
         }
 
         transaction = new Transaction(
@@ -118,65 +118,65 @@ var otherwise = reader.Take("else");
         Moment moment,
         out ImmutableArray<Operation> bound)
     {
-        var made = ImmutableArray.CreateBuilder<Operation>(operations.Length);
+        var builder = ImmutableArray.CreateBuilder<Operation>(operations.Length);
         var bytes = 0L;
         bound = [];
         foreach (var operation in operations)
         {
             if (operation.Bind(tables[operation.Table], moment, out var one) is { } fault)
             {
-                return fault.In(operation.Place);
+                return fault.In(operation.Path);
             }
 
             bytes += (one as Operation.Put)?.Value.Length ?? (one as Operation.Patch)?.Missing.Length ?? 0;
-            if (bytes > MostRowBytes)
+            if (bytes > MaxRowBytes)
             {
-                var detail = $"makes the rows, with their defaults, longer than {MostRowBytes} bytes together";
-                return new Fault(operation.Place, detail, FaultKind.TooLong);
+                var detail = $"makes the rows, with their defaults, longer than {MaxRowBytes} bytes together";
+                return new Fault(operation.Path, detail, ValidationErrorKind.TooLong);
             }
 
-            made.Add(one);
+            builder.Add(one);
         }
 
-        bound = made.MoveToImmutable();
-        return SameRow(operations, tables);
+        bound = builder.MoveToImmutable();
+        return CheckRevisionKeys(operations, tables);
     }
 
     /// <summary>
     /// Rejects two inserts into a table whose keys are revisions, because both rows would get the same key.
     /// </summary>
-    private static Fault? SameRow(ImmutableArray<OperationInput> operations, IReadOnlyDictionary<string, Table> tables)
+    private static Fault? CheckRevisionKeys(ImmutableArray<OperationInput> operations, IReadOnlyDictionary<string, Table> tables)
     {
         var second = operations
-            .Where(operation => operation.MakesKey && tables[operation.Table].Definition.Key == TableKey.Revision)
+            .Where(operation => operation.GeneratesKey && tables[operation.Table].Definition.Key == TableKey.Revision)
             .GroupBy(operation => operation.Table, StringComparer.Ordinal)
             .Select(of => of.ElementAtOrDefault(1))
             .FirstOrDefault(operation => operation is not null);
         return second is null
             ? null
-            : new Fault($"{second.Place}.table", $"{second.Table} makes keys of revisions, and a transaction has one: it can make one row of it");
+            : new Fault($"{second.Path}.table", $"{second.Table} makes keys of revisions, and a transaction has one: it can make one row of it");
     }
 
-    private Fault? CheckTogether()
+    private Fault? CheckLimits()
     {
         if (If.Length > Transaction.MaximumOperations)
         {
-            return new Fault(PlaceOf("if"), $"has more than {Transaction.MaximumOperations} conditions");
+            return new Fault(PathOf("if"), $"has more than {Transaction.MaximumOperations} conditions");
         }
 
         if (Then.Length + Else.Length > Transaction.MaximumOperations)
         {
             return new Fault(
-                PlaceOf(Then.Length >= Else.Length ? "then" : "else"),
+                PathOf(Then.Length >= Else.Length ? "then" : "else"),
                 $"makes the operations more than {Transaction.MaximumOperations}, those of both branches together");
         }
 
         var times = Then.Concat(Else).Where(operation => operation.Lease.TtlMs > 0).ToList();
         var other = times.Find(operation => operation.Lease.TtlMs != times[0].Lease.TtlMs);
-        return other is null ? null : new Fault($"{other.Place}.ttl", "is not that of the puts before: a transaction makes one lease");
+        return other is null ? null : new Fault($"{other.Path}.ttl", "is not that of the puts before: a transaction makes one lease");
     }
 
-    private delegate Fault? ReadItem<T>(JsonElement json, string place, out T item);
+    private delegate Fault? ReadItem<T>(JsonElement json, string path, out T item);
 
     private static Fault? ReadList<T>(string name, JsonElement? json, ReadItem<T> read, out ImmutableArray<T> items)
     {
@@ -191,18 +191,18 @@ var otherwise = reader.Take("else");
             return new Fault(name, $"is {ColumnTypes.Describe(list)}: an array is expected");
         }
 
-        var made = ImmutableArray.CreateBuilder<T>(list.GetArrayLength());
+        var builder = ImmutableArray.CreateBuilder<T>(list.GetArrayLength());
         foreach (var element in list.EnumerateArray())
         {
-            if (read(element, Places.Item(name, made.Count), out var item) is { } fault)
+            if (read(element, JsonPaths.Item(name, builder.Count), out var item) is { } fault)
             {
                 return fault;
             }
 
-            made.Add(item);
+            builder.Add(item);
         }
 
-        items = made.MoveToImmutable();
+        items = builder.MoveToImmutable();
         return null;
     }
 }

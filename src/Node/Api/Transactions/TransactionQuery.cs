@@ -7,15 +7,15 @@ namespace RaftCluster.Node.Api;
 internal static class TransactionQuery
 {
     // With an idempotency key, a read within these limits goes through the log, so that its response is stored.
-    private const int MostRowsKept = 256;
-    private const int MostBytesKept = 64 << 10;
-    private const int MostBytesCompared = 8 << 20;
+    private const int MaxStoredRows = 256;
+    private const int MaxStoredBytes = 64 << 10;
+    private const int MaxBytesCompared = 8 << 20;
 
     /// <summary>
     /// Whether a transaction should run here rather than through the log. Under an idempotency key, a small response is
     /// stored by the log and returned again to a retry. A large one is read again, which does no harm.
     /// </summary>
-    public static bool IsOne(RequestContext request, TransactionInput input)
+    public static bool AppliesTo(RequestContext request, TransactionInput input)
     {
         if (!input.OnlyReads || request.Options.IdempotencyKey is null)
         {
@@ -30,14 +30,14 @@ internal static class TransactionQuery
 
         var read = new ReadTransaction(transaction, request.Options.Fences, rows);
         return read.Steps().Any(
-            _ => read.Walked > MostRowsKept || read.Bytes > MostBytesKept || read.BytesFound > MostBytesCompared);
+            _ => read.RowsScanned > MaxStoredRows || read.Bytes > MaxStoredBytes || read.BytesFound > MaxBytesCompared);
     }
 
     /// <summary>Runs the transaction, and yields to other reads when it takes long.</summary>
     public static async ValueTask<Result> RunAsync(RequestContext request, TransactionInput input, IRowReader view, Pace pace)
     {
-        var unbound = TransactionWrite.Bind(request, input, view, out var transaction);
-        if ((unbound ?? Refusals.OfWaitingRows(request.Node)) is { } problem)
+        var bindError = TransactionWrite.Bind(request, input, view, out var transaction);
+        if ((bindError ?? Rejections.OfWaitingRows(request.Node)) is { } problem)
         {
             return new Result.Refused(problem);
         }
@@ -47,13 +47,13 @@ internal static class TransactionQuery
         {
             if (pace.IsLate)
             {
-                await pace.GoOnAsync(read.Bytes, request.Aborted);
+                await pace.YieldAsync(read.Bytes, request.Aborted);
             }
         }
 
         return read.Outcome is Outcome.Transacted transacted
             ? new Result.Transacted(input, transacted)
             : new Result.Refused(
-                Refusals.Of(read.Outcome, new TransactionWrite(input), request.Options, request.Caller)!);
+                Rejections.Of(read.Outcome, new TransactionWrite(input), request.Options, request.Caller)!);
     }
 }

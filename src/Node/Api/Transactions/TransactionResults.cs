@@ -12,24 +12,24 @@ internal static class TransactionResults
     /// <param name="node">The node.</param>
     /// <param name="result">The transaction's result.</param>
     /// <param name="view">The view that it was read from; null when it went through the log.</param>
-    public static AnswerRows Show(NodeServices node, Result.Transacted result, IRowReader? view)
+    public static ResponseRows Format(NodeServices node, Result.Transacted result, IRowReader? view)
     {
         using var newest = view is null ? node.Store.Read() : null;
         var (rows, (input, outcome)) = (view ?? newest!, result);
         // The leader responds to a transaction that went through the log, and it tracks the leases' times itself.
         var leaseTimes = result.LeaseTimes
-            ?? (LeasesOf(outcome) is { } leases ? LeaseTimes.OfLeader(node, leases, outcome.Revision) : null);
-        var answer = new AnswerRows();
+            ?? (LeasesOf(outcome) is { } leases ? LeaseTimes.GetIfLeader(node, leases, outcome.Revision) : null);
+        var response = new ResponseRows();
         var operations = outcome.Succeeded ? input.Then : input.Else;
-        answer.Frame = ResultWriter.Show(outcome, operations, (json, table, read, keysOnly) =>
+        response.Frame = ResultWriter.ToJson(outcome, operations, (json, table, read, keysOnly) =>
         {
             var form = FormOf(node.Definitions, rows, table, outcome.Revision, leaseTimes);
             foreach (var row in read)
             {
-                answer.Add(json, row, form, keysOnly);
+                response.Add(json, row, form, keysOnly);
             }
         });
-        return answer;
+        return response;
     }
 
     /// <summary>The leases of the rows that it read; null for none.</summary>

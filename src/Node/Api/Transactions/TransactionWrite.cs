@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Api;
 /// <summary>A transaction that goes through the log.</summary>
 internal sealed class TransactionWrite(TransactionInput input) : Write
 {
-    private bool _isOlder;
+    private bool _usesOlderFormat;
 
     /// <inheritdoc/>
     public override bool PutsOnLease => NamesLease(input);
@@ -15,13 +15,13 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
     public override bool RemovesMany => DeletesRange(input);
 
     /// <inheritdoc/>
-    public override Problem? Authorize(RequestContext request, Caller caller) => RequestAccess.OfTransaction(request, input);
+    public override Problem? Authorize(RequestContext request, Caller caller) => RequestAccess.CheckTransaction(request, input);
 
     /// <inheritdoc/>
     public override async ValueTask<Decision> DecideAsync(
         RequestContext request, IdempotencyOptions? key, Deadline deadline)
     {
-        if (await WorkForWrites.CheckInputsAsync(request, [input], deadline) is not { } problem)
+        if (await WriteWorkLimits.CheckInputsAsync(request, [input], deadline) is not { } problem)
         {
             return await base.DecideAsync(request, key, deadline);
         }
@@ -36,22 +36,22 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
         using var rows = request.Node.Store.Read();
         if (Bind(request, input, rows, out var transaction) is { } problem)
         {
-            return Plan.Refuse(problem);
+            return Plan.Reject(problem);
         }
 
-        var clearing = _isOlder ? null : Clear(request, transaction);
+        var clearing = _usesOlderFormat ? null : AsClearing(request, transaction);
         return Plan.Propose(clearing is null ? EntryCodec.EncodeTransaction(transaction) : EntryCodec.EncodeTransaction(clearing));
     }
 
     /// <inheritdoc/>
-    public override bool TryOlder()
+    public override bool TryUseOlderFormat()
     {
-        if (_isOlder)
+        if (_usesOlderFormat)
         {
             return false;
         }
 
-        _isOlder = true;
+        _usesOlderFormat = true;
         return true;
     }
 
@@ -69,7 +69,7 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
     /// Converts a transaction that only reads and then removes a large range into a clearing, which blocks no other
     /// write. Returns null for any other transaction.
     /// </summary>
-    private static Clearing? Clear(RequestContext request, Transaction transaction)
+    private static Clearing? AsClearing(RequestContext request, Transaction transaction)
     {
         if (transaction.Then is not [.. var first, Operation.DeleteRange last] || !first.All(operation => operation is Operation.Get or Operation.Range))
         {
@@ -87,7 +87,7 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
     {
         using var rows = request.Node.Store.Read();
         return Bind(request, input, rows, out var transaction) is { } problem
-            ? Plan.Refuse(problem)
+            ? Plan.Reject(problem)
             : Plan.Propose(EntryCodec.EncodeTransaction(transaction));
     }
 
@@ -98,33 +98,33 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
     {
         transaction = Transaction.Of();
         var tables = new Dictionary<string, Table>(StringComparer.Ordinal);
-        foreach (var (name, place) in input.Tables())
+        foreach (var (name, path) in input.Tables())
         {
             if (request.Node.Definitions.Find(rows, name, rows.Position.Revision) is not { } table)
             {
-                return TableChecks.Absent(name, $"{place}.table") with { Revision = rows.Position.Revision };
+                return TableChecks.Absent(name, $"{path}.table") with { Revision = rows.Position.Revision };
             }
 
             if (table.Definition.Leaderless is not null)
             {
-                return TableChecks.NeedsLeader(name, $"{place}.table");
+                return TableChecks.NeedsLeader(name, $"{path}.table");
             }
 
             tables.Add(name, table);
         }
 
-        var fault = input.Bind(tables, request.TakeMoment(), out transaction);
+        var fault = input.Bind(tables, request.CaptureMoment(), out transaction);
         if (tables.Values.Any(static table => !table.Definition.Sites.IsEmpty))
         {
-            fault ??= SharedLimits.CheckBranch(rows, tables, transaction.Then, SharedLimits.MostItems)
-                ?? SharedLimits.CheckBranch(rows, tables, transaction.Else, SharedLimits.MostItems);
+            fault ??= SharedLimits.CheckBranch(rows, tables, transaction.Then, SharedLimits.MaxItems)
+                ?? SharedLimits.CheckBranch(rows, tables, transaction.Else, SharedLimits.MaxItems);
             if (fault is null)
             {
                 return SharedTransactionSize.Check(request.Node, rows, tables.Values, transaction);
             }
         }
 
-        return fault is null ? null : Refusals.OfInput(fault);
+        return fault is null ? null : Rejections.OfInput(fault);
     }
 
     /// <inheritdoc/>
@@ -138,6 +138,6 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
     public static string? FieldOf(Outcome.Failed failed, TransactionInput input)
     {
         var branch = failed.InElse ? input.Else : input.Then;
-        return failed.Operation >= 0 && failed.Operation < branch.Length ? branch[failed.Operation].Place : null;
+        return failed.Operation >= 0 && failed.Operation < branch.Length ? branch[failed.Operation].Path : null;
     }
 }

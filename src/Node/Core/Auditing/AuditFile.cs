@@ -11,11 +11,11 @@ namespace RaftCluster.Node.Core.Auditing;
 /// deleted.
 /// </summary>
 /// <param name="path">The file, as a full path.</param>
-/// <param name="size">The size in bytes at which the file is rotated.</param>
-internal sealed class AuditFile(string path, long size) : IDisposable
+/// <param name="maxSize">The size in bytes at which the file is rotated.</param>
+internal sealed class AuditFile(string path, long maxSize) : IDisposable
 {
     /// <summary>How many rotated files are retained.</summary>
-    public const int Old = 9;
+    public const int MaxRotatedFiles = 9;
 
     private SafeFileHandle? _file;
     private long _end;
@@ -33,15 +33,15 @@ internal sealed class AuditFile(string path, long size) : IDisposable
             return;
         }
 
-        if (Platform.Configuration.MeantFile.Doubt(path) is { } wrong)
+        if (Platform.Configuration.FilePathCheck.Validate(path) is { } error)
         {
-            throw new IOException(wrong);
+            throw new IOException(error);
         }
 
         var folder = System.IO.Path.GetDirectoryName(path)!;
         Directory.CreateDirectory(folder);
         var isNew = !File.Exists(path);
-        var how = new FileStreamOptions
+        var options = new FileStreamOptions
         {
             Mode = FileMode.OpenOrCreate,
             Access = FileAccess.Write,
@@ -50,12 +50,12 @@ internal sealed class AuditFile(string path, long size) : IDisposable
         if (!OperatingSystem.IsWindows())
         {
             // The file shows who acted from which address, so other users must not read it.
-            how.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead;
+            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead;
         }
 
-        using (var made = new FileStream(path, how))
+        using (var stream = new FileStream(path, options))
         {
-            _end = made.Length;
+            _end = stream.Length;
         }
 
         if (isNew)
@@ -84,7 +84,7 @@ internal sealed class AuditFile(string path, long size) : IDisposable
         try
         {
             Open();
-            if (_end > 0 && _end + line.Length > size)
+            if (_end > 0 && _end + line.Length > maxSize)
             {
                 Rotate();
                 Open();
@@ -117,17 +117,17 @@ internal sealed class AuditFile(string path, long size) : IDisposable
     private void Rotate()
     {
         Dispose();
-        for (var at = Old - 1; at >= 0; at--)
+        for (var number = MaxRotatedFiles - 1; number >= 0; number--)
         {
-            var from = at == 0 ? path : Numbered(at);
+            var from = number == 0 ? path : RotatedPath(number);
             if (File.Exists(from))
             {
-                File.Move(from, Numbered(at + 1), overwrite: true);
+                File.Move(from, RotatedPath(number + 1), overwrite: true);
             }
         }
 
         DurableFile.SyncFolder(System.IO.Path.GetDirectoryName(path)!);
     }
 
-    private string Numbered(int at) => string.Create(CultureInfo.InvariantCulture, $"{path}.{at}");
+    private string RotatedPath(int number) => string.Create(CultureInfo.InvariantCulture, $"{path}.{number}");
 }

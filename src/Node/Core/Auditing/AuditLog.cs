@@ -14,25 +14,25 @@ namespace RaftCluster.Node.Core.Auditing;
 /// line was interrupted. docs/operate/audit.md describes the lines.
 /// </summary>
 /// <param name="path">The file.</param>
-/// <param name="size">The size in bytes at which the file is rotated.</param>
+/// <param name="maxSize">The size in bytes at which the file is rotated.</param>
 /// <param name="node">The node.</param>
 /// <param name="time">The clock.</param>
-internal sealed class AuditLog(string path, long size, string node, TimeProvider time) : IDisposable
+internal sealed class AuditLog(string path, long maxSize, string node, TimeProvider time) : IDisposable
 {
     /// <summary>The default name of the file, which is in the data folder.</summary>
     public const string FileName = "audit.jsonl";
 
-    private readonly AuditFile _file = new(System.IO.Path.GetFullPath(path), size);
-    private readonly SemaphoreSlim _turn = new(1, 1);
+    private readonly AuditFile _file = new(System.IO.Path.GetFullPath(path), maxSize);
+    private readonly SemaphoreSlim _writeLock = new(1, 1);
 
     /// <summary>The file.</summary>
     public string Path => _file.Path;
 
     /// <summary>Limits how often a rejected request with a valid token is recorded.</summary>
-    public Allowance Refusals { get; } = new(100, TimeSpan.FromSeconds(10), time);
+    public AuditRateLimiter RejectionLimiter { get; } = new(100, TimeSpan.FromSeconds(10), time);
 
     /// <summary>Limits how often a rejected request without a valid token is recorded.</summary>
-    public Allowance Strangers { get; } = new(20, TimeSpan.FromMinutes(1), time);
+    public AuditRateLimiter UnauthenticatedLimiter { get; } = new(20, TimeSpan.FromMinutes(1), time);
 
     /// <summary>Creates the audit log of a node with these options.</summary>
     public static AuditLog Of(NodeOptions options, string folder, TimeProvider time) =>
@@ -61,20 +61,20 @@ internal sealed class AuditLog(string path, long size, string node, TimeProvider
     /// <param name="outcome">
     /// The outcome: <c>applied</c>, <c>not-applied</c>, <c>accepted</c> or <c>unknown</c>.
     /// </param>
-    /// <param name="more">Writes additional properties; null for none.</param>
+    /// <param name="writeDetails">Writes additional properties; null for none.</param>
     /// <exception cref="IOException">It can't be written.</exception>
     /// <exception cref="UnauthorizedAccessException">The file may not be written.</exception>
-    public ValueTask EndAsync(AuditEntry entry, string outcome, Action<Utf8JsonWriter>? more = null) => WriteAsync("outcome", entry, json =>
+    public ValueTask EndAsync(AuditEntry entry, string outcome, Action<Utf8JsonWriter>? writeDetails = null) => WriteAsync("outcome", entry, json =>
     {
         json.WriteString("outcome", outcome);
-        json.WriteNumber("tookMs", (long)time.GetElapsedTime(entry.BegunAt).TotalMilliseconds);
-        more?.Invoke(json);
+        json.WriteNumber("tookMs", (long)time.GetElapsedTime(entry.StartedAt).TotalMilliseconds);
+        writeDetails?.Invoke(json);
     });
 
     /// <summary>Records a completed action in a single line.</summary>
     /// <exception cref="IOException">It can't be written.</exception>
     /// <exception cref="UnauthorizedAccessException">The file may not be written.</exception>
-    public ValueTask NoteAsync(AuditAction action) => WriteAsync("done", NewEntry(action), json => WriteAction(json, action));
+    public ValueTask RecordAsync(AuditAction action) => WriteAsync("done", NewEntry(action), json => WriteAction(json, action));
 
     /// <summary>The outcome of an action that took effect.</summary>
     public const string Applied = "applied";
@@ -92,7 +92,7 @@ internal sealed class AuditLog(string path, long size, string node, TimeProvider
     public void Dispose()
     {
         _file.Dispose();
-        _turn.Dispose();
+        _writeLock.Dispose();
     }
 
     private AuditEntry NewEntry(AuditAction action) =>
@@ -106,7 +106,7 @@ internal sealed class AuditLog(string path, long size, string node, TimeProvider
         action.Parameters(json);
     }
 
-    private async ValueTask WriteAsync(string phase, AuditEntry entry, Action<Utf8JsonWriter> more)
+    private async ValueTask WriteAsync(string phase, AuditEntry entry, Action<Utf8JsonWriter> writeDetails)
     {
         var line = new ArrayBufferWriter<byte>(512);
         using (var json = new Utf8JsonWriter(line, JsonText.Options))
@@ -122,19 +122,19 @@ internal sealed class AuditLog(string path, long size, string node, TimeProvider
                 json.WriteString("trace_id", trace.TraceId.ToHexString());
             }
 
-            more(json);
+            writeDetails(json);
             json.WriteEndObject();
         }
 
         line.Write("\n"u8);
-        await _turn.WaitAsync().ConfigureAwait(false);
+        await _writeLock.WaitAsync().ConfigureAwait(false);
         try
         {
             _file.Write(line.WrittenSpan);
         }
         finally
         {
-            _turn.Release();
+            _writeLock.Release();
         }
     }
 }
@@ -164,9 +164,9 @@ internal sealed record AuditAction(string Name, Action<Utf8JsonWriter> By, Actio
     {
         json.WriteString("version", Product.Version);
         json.WriteStartObject("options");
-        foreach (var (name, value) in options.StatedValues)
+        foreach (var (name, value) in options.SpecifiedValues)
         {
-            json.WriteString(name, ShownOptions.Show(name, value));
+            json.WriteString(name, OptionRedaction.Redact(name, value));
         }
 
         json.WriteEndObject();
@@ -176,5 +176,5 @@ internal sealed record AuditAction(string Name, Action<Utf8JsonWriter> By, Actio
 /// <summary>An action whose start is recorded in the audit log.</summary>
 /// <param name="Action">The action.</param>
 /// <param name="Id">The id that links its two lines.</param>
-/// <param name="BegunAt">When it started, on the log's monotonic clock.</param>
-internal sealed record AuditEntry(AuditAction Action, string Id, long BegunAt);
+/// <param name="StartedAt">When it started, on the log's monotonic clock.</param>
+internal sealed record AuditEntry(AuditAction Action, string Id, long StartedAt);

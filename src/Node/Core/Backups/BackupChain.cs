@@ -39,9 +39,9 @@ Headers = headers;
         {
             using var reader = BackupReader.Open(file);
             var next = reader.Header;
-            if (Fault(file, next, headers.Count == 0 ? null : (all[headers.Count - 1], headers[^1]), headers.FirstOrDefault()) is { } fault)
+            if (FindOrderError(file, next, headers.Count == 0 ? null : (all[headers.Count - 1], headers[^1]), headers.FirstOrDefault()) is { } error)
             {
-                throw new BackupException(fault, ExitCode.Usage);
+                throw new BackupException(error, ExitCode.Usage);
             }
 
             headers.Add(next);
@@ -83,7 +83,7 @@ Headers = headers;
         }
 
         Unpack(folder);
-        for (var at = 1; at <= LastFor(upTo); at++)
+        for (var at = 1; at <= LastFileIndexFor(upTo); at++)
         {
             var copies = Path.Combine(folder, CopiesFile.Name);
             if (Headers[at].Revision > upTo && File.Exists(copies))
@@ -100,10 +100,10 @@ Headers = headers;
     }
 
     /// <summary>The index of the last file that is needed to reach a revision; pass null for all revisions.</summary>
-    public int LastFor(long? upTo) =>
+    public int LastFileIndexFor(long? upTo) =>
         Math.Min(Files.Length - 1, Headers.TakeWhile(header => header.Revision < (upTo ?? long.MaxValue)).Count());
 
-    private static string? Fault(string file, BackupHeader next, (string File, BackupHeader Header)? before, BackupHeader? first)
+    private static string? FindOrderError(string file, BackupHeader next, (string File, BackupHeader Header)? before, BackupHeader? first)
     {
         if (before is not { } previous || first is null)
         {
@@ -134,7 +134,7 @@ Headers = headers;
         }
 
         // Writes to tables without a leader create no revisions, so compare the times.
-        if (next.HasCopies && next.Index == previous.Header.Index && next.CreatedAt < previous.Header.CreatedAt)
+        if (next.HasReplicas && next.Index == previous.Header.Index && next.CreatedAt < previous.Header.CreatedAt)
         {
             return $"{file} has older rows of tables without a leader than {previous.File} before it: name them in their order";
         }

@@ -16,12 +16,12 @@ internal static class BackupContent
     /// <param name="copies">The source of the rows of tables without a leader; null for none.</param>
     /// <returns>The SHA-256 of the whole backup.</returns>
     public static async Task<byte[]> WriteFullAsync(
-        BackupWriter writer, BackupHeader header, string folder, CancellationToken token, BackupCopies? copies = null)
+        BackupWriter writer, BackupHeader header, string folder, CancellationToken token, BackupReplicas? copies = null)
     {
         await writer.BeginAsync(header, token).ConfigureAwait(false);
         foreach (var file in header.Files.Where(file => file.Name != CopiesFile.Name))
         {
-            await writer.FileAsync(file, Path.Combine(folder, file.Name), token).ConfigureAwait(false);
+            await writer.WriteFileAsync(file, Path.Combine(folder, file.Name), token).ConfigureAwait(false);
         }
 
         if (copies is not null)
@@ -40,34 +40,34 @@ internal static class BackupContent
     /// <param name="copies">The source of the rows of tables without a leader; null for none.</param>
     /// <returns>The SHA-256 of the whole backup.</returns>
     public static async Task<byte[]> WriteIncrementAsync(
-        BackupWriter writer, BackupHeader header, IRowReader view, CancellationToken token, BackupCopies? copies = null)
+        BackupWriter writer, BackupHeader header, IRowReader view, CancellationToken token, BackupReplicas? copies = null)
     {
         await writer.BeginAsync(header, token).ConfigureAwait(false);
         var encoder = new IncrementEncoder();
         var outcomesSince = 0L;
-        using (var walk = view.Changes(new ChangePlace(Math.Max(1, header.Since!.Value))))
+        using (var changes = view.Changes(new ChangePlace(Math.Max(1, header.Since!.Value))))
         {
-            walk.ShowsRanges = true;
-            while (walk.NextTransaction())
+            changes.ShowsRanges = true;
+            while (changes.NextTransaction())
             {
-                if (walk.Revision <= header.Since)
+                if (changes.Revision <= header.Since)
                 {
                     // This is the base revision. Every outcome that was stored after the base backup has this time or a
                     // later one.
-                    outcomesSince = walk.Time;
+                    outcomesSince = changes.Time;
                     continue;
                 }
 
-                encoder.Add(new RecordedTransaction(walk.Revision, walk.Term, walk.Index, walk.Time), walk.Count);
-                while (walk.NextChange())
+                encoder.Add(new RecordedTransaction(changes.Revision, changes.Term, changes.Index, changes.Time), changes.Count);
+                while (changes.NextChange())
                 {
-                    if (walk.Kind == ChangeOperation.Clear)
+                    if (changes.Kind == ChangeOperation.Clear)
                     {
-                        encoder.Add(walk.Table, walk.Key, walk.End, walk.Size);
+                        encoder.Add(changes.Table, changes.Key, changes.End, changes.Size);
                     }
                     else
                     {
-                        encoder.Add(walk.Kind, walk.Table, walk.Key, walk.ReadAfter());
+                        encoder.Add(changes.Kind, changes.Table, changes.Key, changes.ReadAfter());
                     }
 
                     await SendAsync(writer, encoder, token).ConfigureAwait(false);
@@ -75,7 +75,7 @@ internal static class BackupContent
             }
         }
 
-        foreach (var outcome in view.KeptSince(outcomesSince))
+        foreach (var outcome in view.OutcomesStoredSince(outcomesSince))
         {
             encoder.Add(outcome);
             await SendAsync(writer, encoder, token).ConfigureAwait(false);
@@ -94,7 +94,7 @@ internal static class BackupContent
         }
 
         KeptOutcomeRecord? first = null;
-        foreach (var outcome in view.KeptSince(0))
+        foreach (var outcome in view.OutcomesStoredSince(0))
         {
             first = outcome;
             break;
@@ -104,7 +104,7 @@ internal static class BackupContent
         await SendAsync(writer, encoder, token).ConfigureAwait(false);
         while (encoder.TryTakeLast(out var piece))
         {
-            await writer.PieceAsync(piece, token).ConfigureAwait(false);
+            await writer.WritePieceAsync(piece, token).ConfigureAwait(false);
         }
 
         if (copies is not null)
@@ -119,7 +119,7 @@ internal static class BackupContent
     {
         while (encoder.TryTake(out var piece))
         {
-            await writer.PieceAsync(piece, token).ConfigureAwait(false);
+            await writer.WritePieceAsync(piece, token).ConfigureAwait(false);
         }
     }
 }

@@ -43,13 +43,13 @@ _files = files;
     /// <exception cref="IOException">It can't be used.</exception>
     public static BackupFolder Open(string folder, BackupOwner owner)
     {
-        var isThere = Directory.Exists(folder);
+        var existed = Directory.Exists(folder);
         LocalDisk.Instance.CreateFolder(folder);
-        if (!isThere)
+        if (!existed)
         {
             // Backups contain all rows, so a new folder is private. An existing one keeps its permissions, because
             // another user may fetch the backups.
-            OwnFolder.Keep(folder);
+            PrivateFolder.RestrictToOwner(folder);
         }
 
         var files = new List<BackupFolderFile>();
@@ -59,7 +59,7 @@ _files = files;
             {
                 LocalDisk.Instance.Delete(path);
             }
-            else if (path.EndsWith(BackupFormat.Suffix, StringComparison.Ordinal) && HeaderOf(path) is { } header && owner.Made(header))
+            else if (path.EndsWith(BackupFormat.Suffix, StringComparison.Ordinal) && HeaderOf(path) is { } header && owner.Owns(header))
             {
                 files.Add(new BackupFolderFile(path, header, new FileInfo(path).Length));
             }
@@ -75,29 +75,29 @@ _files = files;
     public async Task<BackupFolderFile> SaveAsync(PreparedBackup backup, CancellationToken token)
     {
         var path = Path.Combine(_folder, backup.FileName);
-        var part = path + BackupFormat.Unfinished;
+        var temporaryPath = path + BackupFormat.Unfinished;
         try
         {
             long bytes;
-            await using (var file = new FileStream(part, FileMode.CreateNew, FileAccess.Write, FileShare.Read))
+            await using (var file = new FileStream(temporaryPath, FileMode.CreateNew, FileAccess.Write, FileShare.Read))
             {
                 (bytes, _) = await backup.WriteAsync(file, token).ConfigureAwait(false);
             }
 
-            using (var written = LocalDisk.Instance.Open(part, DiskOpen.ReadWrite))
+            using (var written = LocalDisk.Instance.Open(temporaryPath, DiskOpen.ReadWrite))
             {
                 written.Sync();
             }
 
-            LocalDisk.Instance.Rename(part, path);
+            LocalDisk.Instance.Rename(temporaryPath, path);
             LocalDisk.Instance.SyncFolder(_folder);
-            var made = new BackupFolderFile(path, backup.Header, bytes);
-            _files.Add(made);
-            return made;
+            var saved = new BackupFolderFile(path, backup.Header, bytes);
+            _files.Add(saved);
+            return saved;
         }
         catch
         {
-            File.Delete(part);
+            File.Delete(temporaryPath);
             throw;
         }
     }
@@ -152,5 +152,5 @@ internal sealed record BackupOwner(string Cluster, string ClusterId, int Epoch, 
     public string Prefix => $"{Cluster}-{Node}-e{Epoch}-";
 
     /// <summary>Whether a backup belongs to this owner.</summary>
-    public bool Made(BackupHeader header) => header.ClusterId == ClusterId && header.Epoch == Epoch && header.Node == Node;
+    public bool Owns(BackupHeader header) => header.ClusterId == ClusterId && header.Epoch == Epoch && header.Node == Node;
 }

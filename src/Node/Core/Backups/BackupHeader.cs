@@ -19,7 +19,7 @@ internal sealed record BackupHeader
     public const string Increment = "increment";
 
     /// <summary>The oldest state version that a header records.</summary>
-    public const int FirstStatedVersion = 5;
+    public const int FirstRecordedStateVersion = 5;
 
     /// <summary><see cref="Full"/> or <see cref="Increment"/>.</summary>
     public required string Kind { get; init; }
@@ -62,7 +62,7 @@ internal sealed record BackupHeader
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public long CurrentTerm { get; init; }
 
-    /// <summary>The state version that its rows need; 0 for one below <see cref="FirstStatedVersion"/>.</summary>
+    /// <summary>The state version that its rows need; 0 for one below <see cref="FirstRecordedStateVersion"/>.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public int StateVersion { get; init; }
 
@@ -102,7 +102,7 @@ internal sealed record BackupHeader
 
     /// <summary>Whether it has the rows of tables without a leader.</summary>
     [JsonIgnore]
-    public bool HasCopies => Format > BackupFormat.Plain;
+    public bool HasReplicas => Format > BackupFormat.Plain;
 
     /// <summary>The oldest format that can represent this backup.</summary>
     [JsonIgnore]

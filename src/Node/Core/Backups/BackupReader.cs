@@ -12,7 +12,7 @@ internal sealed class BackupReader : IDisposable
 
     private readonly Stream _source;
     private readonly string _name;
-    private readonly IncrementalHash _all = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+    private readonly IncrementalHash _totalHash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
     private readonly byte[] _chunk = new byte[ChunkBytes];
     private int _files;
     private Stream? _copies;
@@ -27,7 +27,7 @@ _name = name;
     public BackupHeader Header { get; private set; } = null!;
 
     /// <summary>How many bytes were read.</summary>
-    public long At { get; private set; }
+    public long Offset { get; private set; }
 
     /// <summary>Whether the end was reached, and its checksum matched.</summary>
     public bool IsAtEnd { get; private set; }
@@ -37,7 +37,7 @@ _name = name;
     /// <exception cref="IOException">It can't be read.</exception>
     public static BackupReader Open(string path)
     {
-        if (Platform.Configuration.MeantFile.Doubt(path) is { } wrong)
+        if (Platform.Configuration.FilePathCheck.Validate(path) is { } wrong)
         {
             throw new BackupException(wrong, ExitCode.DataFolder);
         }
@@ -80,7 +80,7 @@ _name = name;
 
             if (kind != BackupFormat.File || _files == Header.Files.Length)
             {
-                throw Damage(At - 1, "an unexpected section starts here");
+                throw DamageError(Offset - 1, "an unexpected section starts here");
             }
 
             ReadFile(open);
@@ -88,7 +88,7 @@ _name = name;
 
         if (_files < Header.Files.Length)
         {
-            throw Damage(At, $"it ends before {Header.Files[_files].Name}");
+            throw DamageError(Offset, $"it ends before {Header.Files[_files].Name}");
         }
     }
 
@@ -119,31 +119,31 @@ _name = name;
 
         if (kind != BackupFormat.Piece)
         {
-            throw Damage(At - 1, "an unexpected section starts here");
+            throw DamageError(Offset - 1, "an unexpected section starts here");
         }
 
-        return ReadPiece(least: 1);
+        return ReadPiece(minLength: 1);
     }
 
     private void ReadCopies(Func<BackupFile, Stream> open)
     {
         if (Header.Format != BackupFormat.Version)
         {
-            throw Damage(At - 1, "an unexpected section starts here");
+            throw DamageError(Offset - 1, "an unexpected section starts here");
         }
 
-        (_copies ??= open(new BackupFile(CopiesFile.Name, 0))).Write(ReadPiece(least: 0));
+        (_copies ??= open(new BackupFile(CopiesFile.Name, 0))).Write(ReadPiece(minLength: 0));
     }
 
-    private byte[] ReadPiece(int least)
+    private byte[] ReadPiece(int minLength)
     {
         Span<byte> length = stackalloc byte[sizeof(int)];
-        var at = At;
+        var at = Offset;
         Read(length, "a piece's length");
         var count = BinaryPrimitives.ReadInt32LittleEndian(length);
-        if (count < least || count > BackupFormat.PieceBytes)
+        if (count < minLength || count > BackupFormat.PieceBytes)
         {
-            throw Damage(at, "a piece has an impossible length");
+            throw DamageError(at, "a piece has an impossible length");
         }
 
         var piece = new byte[count];
@@ -153,14 +153,14 @@ _name = name;
     }
 
     /// <summary>Creates the error for damage at an offset.</summary>
-    public BackupException Damage(long at, string what) => new($"{_name} is damaged: byte {at}: {what}");
+    public BackupException DamageError(long at, string what) => new($"{_name} is damaged: byte {at}: {what}");
 
     /// <inheritdoc/>
     public void Dispose()
     {
         _copies?.Dispose();
         _source.Dispose();
-        _all.Dispose();
+        _totalHash.Dispose();
     }
 
     private void ReadHeader()
@@ -172,8 +172,8 @@ _name = name;
             throw new BackupException($"{_name} is not a backup: its header is wrong");
         }
 
-        _all.AppendData(start);
-        At = start.Length;
+        _totalHash.AppendData(start);
+        Offset = start.Length;
         var format = BinaryPrimitives.ReadInt32LittleEndian(start.AsSpan(8));
         var length = BinaryPrimitives.ReadInt32LittleEndian(start.AsSpan(12));
         if (format is < BackupFormat.Plain or > BackupFormat.Version)
@@ -183,12 +183,12 @@ _name = name;
 
         if (length is < 2 or > BackupFormat.MaximumHeader)
         {
-            throw Damage(12, "the header has an impossible length");
+            throw DamageError(12, "the header has an impossible length");
         }
 
         var json = new byte[length];
         Read(json, "the header");
-        CheckHash(_all.GetCurrentHash(), BackupFormat.FixedBytes, "the header");
+        CheckHash(_totalHash.GetCurrentHash(), BackupFormat.FixedBytes, "the header");
         try
         {
             Header = BackupHeader.Read(json);
@@ -208,11 +208,11 @@ _name = name;
             return kind[0];
         }
 
-        var at = At - 1;
-        CheckHash(_all.GetCurrentHash(), at, "the whole backup");
+        var at = Offset - 1;
+        CheckHash(_totalHash.GetCurrentHash(), at, "the whole backup");
         if (_source.Read(_chunk, 0, 1) > 0)
         {
-            throw Damage(At, "something follows its end");
+            throw DamageError(Offset, "something follows its end");
         }
 
         IsAtEnd = true;
@@ -221,7 +221,7 @@ _name = name;
 
     private void ReadFile(Func<BackupFile, Stream> open)
     {
-        var at = At;
+        var at = Offset;
         var file = Header.Files[_files];
         Span<byte> head = stackalloc byte[1 + file.Name.Length + sizeof(long)];
         Read(head, file.Name);
@@ -229,10 +229,10 @@ _name = name;
             || Encoding.ASCII.GetString(head.Slice(1, file.Name.Length)) != file.Name
             || BinaryPrimitives.ReadInt64LittleEndian(head[(1 + file.Name.Length)..]) != file.Length)
         {
-            throw Damage(at, $"another file than {file.Name} of {file.Length} bytes begins");
+            throw DamageError(at, $"another file than {file.Name} of {file.Length} bytes begins");
         }
 
-        at = At;
+        at = Offset;
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         using var target = open(file);
         for (var left = file.Length; left > 0;)
@@ -250,12 +250,12 @@ _name = name;
 
     private void CheckHash(ReadOnlySpan<byte> computed, long at, string what)
     {
-        Span<byte> stated = stackalloc byte[BackupFormat.HashBytes];
-        var end = At;
-        Read(stated, $"the checksum of {what}");
-        if (!computed.SequenceEqual(stated))
+        Span<byte> expected = stackalloc byte[BackupFormat.HashBytes];
+        var end = Offset;
+        Read(expected, $"the checksum of {what}");
+        if (!computed.SequenceEqual(expected))
         {
-            throw Damage(at, $"{what}, up to byte {end}, does not have the SHA-256 that follows it");
+            throw DamageError(at, $"{what}, up to byte {end}, does not have the SHA-256 that follows it");
         }
     }
 
@@ -264,10 +264,10 @@ _name = name;
         var read = _source.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
         if (read < bytes.Length)
         {
-            throw new BackupException($"{_name} is cut short: it ends at byte {At + read}, in {what}");
+            throw new BackupException($"{_name} is cut short: it ends at byte {Offset + read}, in {what}");
         }
 
-        _all.AppendData(bytes);
-        At += bytes.Length;
+        _totalHash.AppendData(bytes);
+        Offset += bytes.Length;
     }
 }

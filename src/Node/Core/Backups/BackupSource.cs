@@ -14,19 +14,19 @@ namespace RaftCluster.Node.Core.Backups;
 /// run at once.
 /// </summary>
 public sealed class BackupSource(
-    NodeOptions options, History history, IClusterStatus consensus, IStateMachine store, IRowSnapshots copies,
+    NodeOptions options, History history, IClusterStatus consensus, IStateMachine store, IRowSnapshots snapshots,
     TimeProvider time) : IDisposable
 {
     /// <summary>The maximum number of concurrent backups.</summary>
-    public const int AtATime = 2;
+    public const int MaxConcurrent = 2;
 
-    private readonly SemaphoreSlim _places = new(AtATime);
+    private readonly SemaphoreSlim _slots = new(MaxConcurrent);
 
     /// <summary>The status of this node's scheduled backups; null if it has no schedule.</summary>
     internal BackupReport? Report { get; set; }
 
     /// <summary>Gathers the rows of tables without a leader; null where there can be none.</summary>
-    internal Func<bool, CancellationToken, Task<ICopyRows?>>? GatherCopies { get; set; }
+    internal Func<bool, CancellationToken, Task<IReplicaRows?>>? GatherCopies { get; set; }
 
     /// <summary>The node and history that these backups belong to.</summary>
     internal BackupOwner Owner => new(
@@ -35,37 +35,37 @@ public sealed class BackupSource(
     /// <summary>
     /// Acquires a backup slot; false if all are in use. On success the caller must call <see cref="Leave"/>.
     /// </summary>
-    public bool TryEnter() => _places.Wait(0, CancellationToken.None);
+    public bool TryEnter() => _slots.Wait(0, CancellationToken.None);
 
     /// <summary>Waits for a backup slot.</summary>
-    public Task EnterAsync(CancellationToken token) => _places.WaitAsync(token);
+    public Task EnterAsync(CancellationToken token) => _slots.WaitAsync(token);
 
     /// <summary>Releases a backup slot.</summary>
-    public void Leave() => _places.Release();
+    public void Leave() => _slots.Release();
 
     /// <inheritdoc/>
-    public void Dispose() => _places.Dispose();
+    public void Dispose() => _slots.Dispose();
 
     /// <summary>Takes a checkpoint, and prepares a full backup of it.</summary>
     /// <exception cref="StorageException">The checkpoint failed.</exception>
-    internal async Task<PreparedBackup> PrepareFullAsync(CancellationToken token, CopyBackupOptions how = default)
+    internal async Task<PreparedBackup> PrepareFullAsync(CancellationToken token, CopyBackupOptions replicaOptions = default)
     {
-        var copy = await copies.TakeCopyAsync(token).ConfigureAwait(false);
-        BackupCopies? beside = null;
+        var copy = await snapshots.TakeCopyAsync(token).ConfigureAwait(false);
+        BackupReplicas? leaderlessRows = null;
         try
         {
-            beside = await CopiesAsync(token, how).ConfigureAwait(false);
+            leaderlessRows = await CopiesAsync(token, replicaOptions).ConfigureAwait(false);
             var header = Header(BackupHeader.Full).At(copy.Position, RowStore.OldestRevisionOf(copy.Folder)) with
             {
                 Files = [.. copy.Files.Select(file => new BackupFile(file.Name, file.Length))],
             };
-            header = beside?.AddTo(header) ?? header;
+            header = leaderlessRows?.AddTo(header) ?? header;
             return new PreparedBackup(
-                header, copies.CopyRate, new Held(copy, beside), (writer, stop) => BackupContent.WriteFullAsync(writer, header, copy.Folder, stop, beside));
+                header, snapshots.CopyRate, new BackupResources(copy, leaderlessRows), (writer, stop) => BackupContent.WriteFullAsync(writer, header, copy.Folder, stop, leaderlessRows));
         }
         catch
         {
-            beside?.Dispose();
+            leaderlessRows?.Dispose();
             copy.Dispose();
             throw;
         }
@@ -73,34 +73,34 @@ public sealed class BackupSource(
 
     /// <summary>Takes a view, and prepares an increment up to its revision.</summary>
     /// <param name="since">The base revision: 0, or one that is still readable.</param>
-    /// <param name="beside">
+    /// <param name="leaderlessRows">
     /// The rows of tables without a leader, from <see cref="CopiesAsync"/>. This method takes ownership of them.
     /// </param>
-    /// <param name="refusal">Why no increment is possible, if the result is null.</param>
-    internal PreparedBackup? PrepareIncrement(long since, BackupCopies? beside, out IncrementRefusal? refusal)
+    /// <param name="rejection">Why no increment is possible, if the result is null.</param>
+    internal PreparedBackup? PrepareIncrement(long since, BackupReplicas? leaderlessRows, out IncrementRefusal? rejection)
     {
         var view = store.Read();
-        refusal = null;
+        rejection = null;
         if (since > view.Position.Revision)
         {
-            refusal = new IncrementRefusal(view.Position.Revision, null);
+            rejection = new IncrementRefusal(view.Position.Revision, null);
         }
         else if (since < view.OldestRevision && (since > 0 || view.OldestRevision > 1))
         {
-            refusal = new IncrementRefusal(view.Position.Revision, view.OldestRevision);
+            rejection = new IncrementRefusal(view.Position.Revision, view.OldestRevision);
         }
 
-        if (refusal is not null)
+        if (rejection is not null)
         {
-            beside?.Dispose();
+            leaderlessRows?.Dispose();
             view.Dispose();
             return null;
         }
 
         var header = Header(BackupHeader.Increment).At(view.Position, view.OldestRevision) with { Since = since };
-        header = beside?.AddTo(header) ?? header;
+        header = leaderlessRows?.AddTo(header) ?? header;
         return new PreparedBackup(
-            header, copies.CopyRate, new Held(view, beside), (writer, stop) => BackupContent.WriteIncrementAsync(writer, header, view, stop, beside));
+            header, snapshots.CopyRate, new BackupResources(view, leaderlessRows), (writer, stop) => BackupContent.WriteIncrementAsync(writer, header, view, stop, leaderlessRows));
     }
 
     /// <summary>
@@ -108,17 +108,17 @@ public sealed class BackupSource(
     /// history.
     /// </summary>
     /// <returns>Null when there are no such tables.</returns>
-    internal async Task<BackupCopies?> CopiesAsync(CancellationToken token, CopyBackupOptions how = default) =>
-        GatherCopies is not null && await GatherCopies(how.IsLocal, token).ConfigureAwait(false) is { } rows
-            ? new BackupCopies(rows, how.AsFile ? await rows.SaveAsync(token).ConfigureAwait(false) : null)
+    internal async Task<BackupReplicas?> CopiesAsync(CancellationToken token, CopyBackupOptions replicaOptions = default) =>
+        GatherCopies is not null && await GatherCopies(replicaOptions.IsLocal, token).ConfigureAwait(false) is { } rows
+            ? new BackupReplicas(rows, replicaOptions.AsFile ? await rows.SaveAsync(token).ConfigureAwait(false) : null)
             : null;
 
-    private sealed class Held(IDisposable rows, BackupCopies? beside) : IDisposable
+    private sealed class BackupResources(IDisposable rows, BackupReplicas? leaderlessRows) : IDisposable
     {
         public void Dispose()
         {
             rows.Dispose();
-            beside?.Dispose();
+            leaderlessRows?.Dispose();
         }
     }
 
@@ -127,11 +127,11 @@ public sealed class BackupSource(
         var status = consensus.Status;
         using var rows = store.Read();
         // A restored cluster begins with a low state version, but a site keeps its rules.
-        var version = Math.Max(status.StateVersion, SharedRows.HasSecondRules(rows) ? EntryFormats.OfSharedExpiry : 0);
+        var version = Math.Max(status.StateVersion, SharedRows.UsesRulesV2(rows) ? EntryFormats.OfSharedExpiry : 0);
         return new BackupHeader
         {
             Kind = kind,
-            StateVersion = version < BackupHeader.FirstStatedVersion ? 0 : version,
+            StateVersion = version < BackupHeader.FirstRecordedStateVersion ? 0 : version,
             EtcdClients = Notes.HasEtcdClients(rows),
             Cluster = options.Cluster,
             ClusterId = history.ClusterId.ToString("x16", CultureInfo.InvariantCulture),
@@ -149,7 +149,7 @@ public sealed class BackupSource(
             Members =
             [
                 .. status.Members.Select(member => new BackupMember(
-                    member.Member.Id, MemberWords.Of(member.Configured.Role), Addresses.Show(member.Member.Url), member.Member.Peer.ToString())),
+                    member.Member.Id, MemberWords.Of(member.Configured.Role), Addresses.Format(member.Member.Url), member.Member.Peer.ToString())),
             ],
         };
     }

@@ -13,8 +13,8 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
     /// </summary>
     private const int ChunkBytes = 64 << 10;
 
-    private readonly IncrementalHash _all = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-    private readonly IncrementalHash _part = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+    private readonly IncrementalHash _totalHash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+    private readonly IncrementalHash _partHash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
     private readonly byte[] _chunk = new byte[ChunkBytes];
 
     /// <summary>How many bytes were written.</summary>
@@ -30,12 +30,12 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
         BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(12), json.Length);
         json.CopyTo(bytes, BackupFormat.FixedBytes);
         await WriteAsync(bytes, token).ConfigureAwait(false);
-        await WriteAsync(_all.GetCurrentHash(), token).ConfigureAwait(false);
+        await WriteAsync(_totalHash.GetCurrentHash(), token).ConfigureAwait(false);
     }
 
     /// <summary>Writes a file of the store.</summary>
     /// <exception cref="IOException">It can't be read, or became shorter.</exception>
-    public async ValueTask FileAsync(BackupFile file, string path, CancellationToken token)
+    public async ValueTask WriteFileAsync(BackupFile file, string path, CancellationToken token)
     {
         var name = Encoding.ASCII.GetBytes(file.Name);
         var head = new byte[2 + name.Length + sizeof(long)];
@@ -47,40 +47,40 @@ head[1] = (byte)name.Length;
         using var handle = File.OpenHandle(path);
         for (var at = 0L; at < file.Length;)
         {
-            var wanted = (int)Math.Min(ChunkBytes, file.Length - at);
-            var read = await RandomAccess.ReadAsync(handle, _chunk.AsMemory(0, wanted), at, token).ConfigureAwait(false);
+            var length = (int)Math.Min(ChunkBytes, file.Length - at);
+            var read = await RandomAccess.ReadAsync(handle, _chunk.AsMemory(0, length), at, token).ConfigureAwait(false);
             if (read == 0)
             {
                 throw new IOException($"{path} ends at byte {at}, before its length of {file.Length}");
             }
 
-            await PartAsync(_chunk.AsMemory(0, read), token).ConfigureAwait(false);
+            await WritePartBytesAsync(_chunk.AsMemory(0, read), token).ConfigureAwait(false);
             at += read;
         }
 
-        await WriteAsync(_part.GetHashAndReset(), token).ConfigureAwait(false);
+        await WriteAsync(_partHash.GetHashAndReset(), token).ConfigureAwait(false);
     }
 
     /// <summary>Writes a piece of an increment's content.</summary>
-    public ValueTask PieceAsync(ReadOnlyMemory<byte> piece, CancellationToken token) =>
-        PieceAsync(BackupFormat.Piece, piece, token);
+    public ValueTask WritePieceAsync(ReadOnlyMemory<byte> piece, CancellationToken token) =>
+        WritePieceAsync(BackupFormat.Piece, piece, token);
 
     /// <summary>
     /// Writes the rows of tables without a leader. An empty page gives an empty piece, so the reader sees progress.
     /// </summary>
-    public async ValueTask CopiesAsync(ICopyRows rows, CancellationToken token)
+    public async ValueTask CopiesAsync(IReplicaRows rows, CancellationToken token)
     {
         await foreach (var page in rows.ReadAsync(token).ConfigureAwait(false))
         {
             for (var at = 0; at < Math.Max(1, page.Length); at += BackupFormat.PieceBytes)
             {
                 var piece = page.Slice(at, Math.Min(BackupFormat.PieceBytes, page.Length - at));
-                await PieceAsync(BackupFormat.CopiesPiece, piece, token).ConfigureAwait(false);
+                await WritePieceAsync(BackupFormat.CopiesPiece, piece, token).ConfigureAwait(false);
             }
         }
     }
 
-    private async ValueTask PieceAsync(byte kind, ReadOnlyMemory<byte> piece, CancellationToken token)
+    private async ValueTask WritePieceAsync(byte kind, ReadOnlyMemory<byte> piece, CancellationToken token)
     {
         var head = new byte[1 + sizeof(int)];
         head[0] = kind;
@@ -88,10 +88,10 @@ head[1] = (byte)name.Length;
         await WriteAsync(head, token).ConfigureAwait(false);
         for (var at = 0; at < piece.Length; at += ChunkBytes)
         {
-            await PartAsync(piece.Slice(at, Math.Min(ChunkBytes, piece.Length - at)), token).ConfigureAwait(false);
+            await WritePartBytesAsync(piece.Slice(at, Math.Min(ChunkBytes, piece.Length - at)), token).ConfigureAwait(false);
         }
 
-        await WriteAsync(_part.GetHashAndReset(), token).ConfigureAwait(false);
+        await WriteAsync(_partHash.GetHashAndReset(), token).ConfigureAwait(false);
     }
 
     /// <summary>Ends the backup.</summary>
@@ -99,33 +99,33 @@ head[1] = (byte)name.Length;
     public async ValueTask<byte[]> EndAsync(CancellationToken token)
     {
         await WriteAsync(new byte[] { BackupFormat.End }, token).ConfigureAwait(false);
-        await WriteAsync(_all.GetCurrentHash(), token).ConfigureAwait(false);
+        await WriteAsync(_totalHash.GetCurrentHash(), token).ConfigureAwait(false);
         await target.FlushAsync(token).ConfigureAwait(false);
-        return _all.GetHashAndReset();
+        return _totalHash.GetHashAndReset();
     }
 
     /// <inheritdoc/>
     public void Dispose()
     {
-        _all.Dispose();
-        _part.Dispose();
+        _totalHash.Dispose();
+        _partHash.Dispose();
     }
 
-    private async ValueTask PartAsync(ReadOnlyMemory<byte> bytes, CancellationToken token)
+    private async ValueTask WritePartBytesAsync(ReadOnlyMemory<byte> bytes, CancellationToken token)
     {
         if (rate is not null)
         {
             await rate.TakeAsync(bytes.Length, token).ConfigureAwait(false);
         }
 
-        _part.AppendData(bytes.Span);
+        _partHash.AppendData(bytes.Span);
         await WriteAsync(bytes, token).ConfigureAwait(false);
     }
 
     private async ValueTask WriteAsync(ReadOnlyMemory<byte> bytes, CancellationToken token)
     {
         await target.WriteAsync(bytes, token).ConfigureAwait(false);
-        _all.AppendData(bytes.Span);
+        _totalHash.AppendData(bytes.Span);
         Written += bytes.Length;
     }
 }

@@ -42,7 +42,7 @@ internal sealed class IncrementEncoder
     /// <summary>Adds a transaction, before its changes.</summary>
     public void Add(in RecordedTransaction transaction, long changes)
     {
-        Forget();
+        DiscardTaken();
         U8(Transaction);
         I64(transaction.Revision);
         I64(transaction.Term);
@@ -58,7 +58,7 @@ internal sealed class IncrementEncoder
     /// <param name="after">The row afterwards; null when it was removed.</param>
     public void Add(ChangeOperation operation, ReadOnlySpan<byte> table, ReadOnlySpan<byte> key, Row? after)
     {
-        Forget();
+        DiscardTaken();
         U8((byte)operation);
         U8((byte)table.Length);
         _buffer.Write(table);
@@ -79,7 +79,7 @@ internal sealed class IncrementEncoder
     /// <summary>Adds the clearing of a range.</summary>
     public void Add(ReadOnlySpan<byte> table, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, TableSize size)
     {
-        Forget();
+        DiscardTaken();
         U8((byte)ChangeOperation.Clear);
         U8((byte)table.Length);
         _buffer.Write(table);
@@ -92,7 +92,7 @@ internal sealed class IncrementEncoder
     /// <summary>Adds an outcome that is stored under an idempotency key.</summary>
     public void Add(in KeptOutcomeRecord outcome)
     {
-        Forget();
+        DiscardTaken();
         U8(Outcome);
         I64(outcome.Time);
         Key(outcome.Key.Span);
@@ -103,7 +103,7 @@ internal sealed class IncrementEncoder
     /// <summary>Adds a record of a subscription.</summary>
     public void Add(ReadOnlySpan<byte> name, ProgressPart part, ReadOnlySpan<byte> record)
     {
-        Forget();
+        DiscardTaken();
         U8(Progress);
         U8((byte)part);
         Key(name);
@@ -114,12 +114,12 @@ internal sealed class IncrementEncoder
     /// <summary>Ends the content with the oldest outcome that is still stored.</summary>
     public void End(KeptOutcomeRecord? first)
     {
-        Forget();
+        DiscardTaken();
         U8(first is null ? NoOutcome : FirstOutcome);
-        if (first is { } kept)
+        if (first is { } oldest)
         {
-            I64(kept.Time);
-            Key(kept.Key.Span);
+            I64(oldest.Time);
+            Key(oldest.Key.Span);
         }
     }
 
@@ -137,7 +137,7 @@ internal sealed class IncrementEncoder
     }
 
     /// <summary>Removes the pieces that were taken from the buffer.</summary>
-    private void Forget()
+    private void DiscardTaken()
     {
         if (_taken == 0)
         {

@@ -22,7 +22,7 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
     {
         var header = source.Header;
         var reached = header.Since!.Value;
-var goesOn = true;
+var isWithinTarget = true;
         while (true)
         {
             switch (Byte())
@@ -35,25 +35,25 @@ var goesOn = true;
                     }
 
                     reached++;
-                    goesOn &= reached <= upTo;
-                    Transaction(transaction, applies: goesOn && target is not null && reached > target.Position.Revision);
+                    isWithinTarget &= reached <= upTo;
+                    Transaction(transaction, applies: isWithinTarget && target is not null && reached > target.Position.Revision);
                     break;
                 case IncrementEncoder.Outcome:
                     var outcome = new KeptOutcomeRecord(Int64(), Key(), Bytes(UInt32()));
-                    target?.Keep(outcome);
+                    target?.StoreOutcome(outcome);
                     break;
                 case IncrementEncoder.Progress:
                     var part = (ProgressPart)Byte();
 var name = Key();
 var record = Bytes(UInt32());
-                    target?.KeepProgress(name, part, ProgressRecord.Read(record), isAtEnd: goesOn);
+                    target?.StoreProgress(name, part, ProgressRecord.Read(record), isAtEnd: isWithinTarget);
                     break;
                 case IncrementEncoder.FirstOutcome:
                     var first = new KeptOutcomeRecord(Int64(), Key(), default);
-                    End(reached, goesOn, first);
+                    End(reached, isWithinTarget, first);
                     return;
                 case IncrementEncoder.NoOutcome:
-                    End(reached, goesOn, first: null);
+                    End(reached, isWithinTarget, first: null);
                     return;
                 case var other:
                     throw Malformed($"a record of kind {other}");
@@ -61,7 +61,7 @@ var record = Bytes(UInt32());
         }
     }
 
-    private void End(long reached, bool goesOn, KeptOutcomeRecord? first)
+    private void End(long reached, bool isWithinTarget, KeptOutcomeRecord? first)
     {
         var header = source.Header;
         if (reached != header.Revision || _at < _piece.Length || source.NextPiece() is not null)
@@ -74,7 +74,7 @@ var record = Bytes(UInt32());
             return;
         }
 
-        if (!goesOn)
+        if (!isWithinTarget)
         {
             target.Stop();
             return;
@@ -91,7 +91,7 @@ var record = Bytes(UInt32());
             target!.Begin(transaction);
         }
 
-        for (var left = UInt32(); left > 0; left--)
+        for (var remaining = UInt32(); remaining > 0; remaining--)
         {
             var operation = (ChangeOperation)Byte();
             var table = Bytes(Byte());
@@ -137,7 +137,7 @@ var size = new TableSize(Int64(), Int64());
         }
     }
 
-    private BackupException Malformed(string what) => source.Damage(source.At, $"before it an increment holds {what}");
+    private BackupException Malformed(string what) => source.DamageError(source.Offset, $"before it an increment holds {what}");
 
     private byte Byte()
     {
@@ -150,7 +150,7 @@ var size = new TableSize(Int64(), Int64());
     {
         Span<byte> length = stackalloc byte[sizeof(ushort)];
         Fill(length);
-        return Bytes(BinaryPrimitives.ReadUInt16LittleEndian(length) is < ushort.MaxValue and var few ? few : UInt32());
+        return Bytes(BinaryPrimitives.ReadUInt16LittleEndian(length) is < ushort.MaxValue and var shortLength ? shortLength : UInt32());
     }
 
     private long UInt32()

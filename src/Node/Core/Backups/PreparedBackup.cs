@@ -5,7 +5,7 @@ namespace RaftCluster.Node.Core.Backups;
 
 /// <summary>A backup that is ready to be written. It retains its checkpoint or view until it is disposed.</summary>
 internal sealed class PreparedBackup(
-    BackupHeader header, TokenBucket? rate, IDisposable held,
+    BackupHeader header, TokenBucket? rate, IDisposable resources,
     Func<BackupWriter, CancellationToken, Task<byte[]>> write)
         : IDisposable
 {
@@ -25,7 +25,7 @@ internal sealed class PreparedBackup(
     }
 
     /// <inheritdoc/>
-    public void Dispose() => held.Dispose();
+    public void Dispose() => resources.Dispose();
 
     /// <summary>
     /// A name that sorts by epoch, time and revision, and distinguishes an increment from a full backup.

@@ -26,19 +26,19 @@ internal enum FeedStep
 internal sealed class ChangeCursor : IDisposable
 {
     /// <summary>How much of the change log one slice scans, counted by the two costs below.</summary>
-    private const long MostSearched = 8 << 20;
+    private const long MaxScanCost = 8 << 20;
 
     private const int CostOfRecord = 256;
     private const int CostOfChange = 64;
 
     private readonly ChangeHub _hub;
     private readonly Subscriber _subscriber;
-    private readonly List<long> _few = new(Subscriber.Few);
-    private ChangePlace _place;
-    private long _searchable;
+    private readonly List<long> _marked = new(Subscriber.MaxExactMarks);
+    private ChangePlace _resumeAt;
+    private long _scanBudget;
     private bool _hasJoined;
     private bool _keptUp;
-    private bool _hasRest;
+    private bool _hasRemainder;
     private volatile bool _isAtEnd;
 
     /// <param name="hub">The node's changes.</param>
@@ -66,7 +66,7 @@ Next = next;
     public long Position { get; private set; }
 
     /// <summary>Whether the last slice ended inside a transaction.</summary>
-    public bool IsInside => _place.Revision > 0;
+    public bool IsInsideTransaction => _resumeAt.Revision > 0;
 
     /// <summary>Whether it reads only what the hub marks.</summary>
     public bool IsLive { get; private set; }
@@ -91,16 +91,16 @@ Next = next;
     public ValueTask<FeedStep> ReadAsync(IChangeReceiver receiver, CancellationToken cancellation)
     {
         _isAtEnd = false;
-_searchable = MostSearched;
+_scanBudget = MaxScanCost;
         return IsLive ? new(ReadMarked(receiver)) : ReadBehindAsync(receiver, cancellation);
     }
 
     /// <summary>Continues from the change log, at the start of a revision.</summary>
     public void MoveTo(long next)
     {
-        Part();
+        LeaveHub();
         Next = next;
-_place = default;
+_resumeAt = default;
     }
 
     /// <summary>Waits until there may be more, or until <see cref="Wake"/>.</summary>
@@ -112,16 +112,16 @@ _place = default;
     /// <inheritdoc/>
     public void Dispose()
     {
-        Part();
+        LeaveHub();
         _hub.Dropped.Remove(this);
     }
 
-    private void Part()
+    private void LeaveHub()
     {
-        _hub.Part(_subscriber);
+        _hub.Unsubscribe(_subscriber);
         _hasJoined = false;
 IsLive = false;
-_hasRest = false;
+_hasRemainder = false;
 _isAtEnd = false;
     }
 
@@ -129,7 +129,7 @@ _isAtEnd = false;
     {
         // Not on the thread that woke this reader, which has others to wake.
         await Task.Yield();
-        using (await _hub.TakeTurnAsync(cancellation))
+        using (await _hub.AcquirePermitAsync(cancellation))
         {
             return ReadBehind(receiver);
         }
@@ -145,7 +145,7 @@ _isAtEnd = false;
                 return FeedStep.Compacted;
             }
 
-            if (!Walk(view, receiver, last))
+            if (!Scan(view, receiver, last))
             {
                 return FeedStep.More;
             }
@@ -155,7 +155,7 @@ _isAtEnd = false;
         {
             // Revisions applied since that view must still be read from the log. The hub marks the later ones.
             _hub.Dropped.Add(this);
-            _hub.Join(_subscriber, Next);
+            _hub.Subscribe(_subscriber, Next);
             _hasJoined = _keptUp = true;
         }
 
@@ -169,22 +169,22 @@ _isAtEnd = false;
         var reached = _hub.Reached;
         if (_subscriber.IsReset)
         {
-            Part();
+            LeaveHub();
             return FeedStep.More;
         }
 
-        var first = _subscriber.Take(reached, _few);
-        if (_hasRest)
+        var first = _subscriber.TakeMarks(reached, _marked);
+        if (_hasRemainder)
         {
             first = Next;
-_hasRest = false;
-            _few.Clear();
+_hasRemainder = false;
+            _marked.Clear();
         }
 
         if (first > 0)
         {
             Next = first;
-            var step = receiver is IEventReceiver events ? PassEvents(events, reached) : PassChanges(receiver, reached);
+            var step = receiver is IEventReceiver events ? YieldEvents(events, reached) : YieldChanges(receiver, reached);
             if (step != FeedStep.AtEnd)
             {
                 return step;
@@ -197,22 +197,22 @@ _hasRest = false;
     }
 
     /// <summary>Yields the marked revisions as the hub rendered them.</summary>
-    private FeedStep PassEvents(IEventReceiver receiver, long reached)
+    private FeedStep YieldEvents(IEventReceiver receiver, long reached)
     {
         var first = Next;
-var count = _few.Count > 0 ? _few.Count : reached - Next + 1;
+var count = _marked.Count > 0 ? _marked.Count : reached - Next + 1;
         for (var at = 0L; at < count; at++)
         {
-            Next = _few.Count > 0 ? _few[(int)at] : first + at;
+            Next = _marked.Count > 0 ? _marked[(int)at] : first + at;
             if (receiver.IsFull)
             {
-                _hasRest = true;
+                _hasRemainder = true;
                 return FeedStep.More;
             }
 
             if (!_hub.Recent.TryGet(Next, out var rendered))
             {
-                Part();
+                LeaveHub();
                 return FeedStep.LeftBehind;
             }
 
@@ -222,15 +222,15 @@ var count = _few.Count > 0 ? _few.Count : reached - Next + 1;
                 continue;
             }
 #endif
-            if (rendered is { IsTooLarge: false } && !receiver.Take(rendered))
+            if (rendered is { IsTooLarge: false } && !receiver.Receive(rendered))
             {
-                _hasRest = true;
+                _hasRemainder = true;
                 return FeedStep.More;
             }
 
             if (rendered is { IsTooLarge: true } && rendered.IsFor(_subscriber))
             {
-                Part();
+                LeaveHub();
                 return FeedStep.More;
             }
         }
@@ -239,7 +239,7 @@ var count = _few.Count > 0 ? _few.Count : reached - Next + 1;
     }
 
     /// <summary>Yields the marked revisions from the change log.</summary>
-    private FeedStep PassChanges(IChangeReceiver receiver, long reached)
+    private FeedStep YieldChanges(IChangeReceiver receiver, long reached)
     {
         using var view = OpenView();
         if (view is null)
@@ -247,29 +247,29 @@ var count = _few.Count > 0 ? _few.Count : reached - Next + 1;
             return FeedStep.Compacted;
         }
 
-        var last = _few.Count > 0 ? _few[^1] : reached;
-        var isWhole = true;
-        if (_few.Count == 0 || _few.Count == last - Next + 1)
+        var last = _marked.Count > 0 ? _marked[^1] : reached;
+        var isComplete = true;
+        if (_marked.Count == 0 || _marked.Count == last - Next + 1)
         {
-            isWhole = Walk(view, receiver, last);
+            isComplete = Scan(view, receiver, last);
         }
         else
         {
-            for (var at = 0; at < _few.Count && isWhole; at++)
+            for (var at = 0; at < _marked.Count && isComplete; at++)
             {
-                Next = _few[at];
-                isWhole = Walk(view, receiver, Next);
+                Next = _marked[at];
+                isComplete = Scan(view, receiver, Next);
             }
         }
 
-        if (!isWhole)
+        if (!isComplete)
         {
             // It was too much for one slice. Read the rest from the change log, in turn with other readers that are
             // behind.
-            Part();
+            LeaveHub();
         }
 
-        return isWhole ? FeedStep.AtEnd : FeedStep.More;
+        return isComplete ? FeedStep.AtEnd : FeedStep.More;
     }
 
     /// <summary>Opens a view that has <see cref="Next"/>; null when that revision was compacted.</summary>
@@ -290,7 +290,7 @@ var count = _few.Count > 0 ? _few.Count : reached - Next + 1;
     /// Yields the revisions from <see cref="Next"/> to a last one, as far as the slice and the view go.
     /// </summary>
     /// <returns>Whether it completed the last revision.</returns>
-    private bool Walk(IRowReader view, IChangeReceiver receiver, long last)
+    private bool Scan(IRowReader view, IChangeReceiver receiver, long last)
     {
         var end = Math.Min(last, view.Position.Revision);
         if (Next > end)
@@ -298,26 +298,26 @@ var count = _few.Count > 0 ? _few.Count : reached - Next + 1;
             return Next > last;
         }
 
-        using var walk = view.Changes(IsInside ? _place : new ChangePlace(Next));
-        walk.Narrow(_subscriber.Filter.Table, Keys);
-        while (Next <= end && _searchable > 0 && (IsInside || !receiver.IsFull))
+        using var iterator = view.Changes(IsInsideTransaction ? _resumeAt : new ChangePlace(Next));
+        iterator.Narrow(_subscriber.Filter.Table, Keys);
+        while (Next <= end && _scanBudget > 0 && (IsInsideTransaction || !receiver.IsFull))
         {
-            Invariant.Holds(walk.NextTransaction(), "the change log has every revision from the oldest on");
-            Next = walk.Revision;
-            _searchable -= CostOfRecord;
+            Invariant.Holds(iterator.NextTransaction(), "the change log has every revision from the oldest on");
+            Next = iterator.Revision;
+            _scanBudget -= CostOfRecord;
 #if CHAOS
-            if (Mutant.Is(Mutant.SkipChange) && Next % 97 == 0 && !IsInside)
+            if (Mutant.Is(Mutant.SkipChange) && Next % 97 == 0 && !IsInsideTransaction)
             {
                 Next++;
                 continue;
             }
 #endif
-            if (!YieldTransaction(walk, receiver))
+            if (!YieldTransaction(iterator, receiver))
             {
                 return false;
             }
 
-            _place = default;
+            _resumeAt = default;
             Next++;
         }
 
@@ -327,26 +327,26 @@ var count = _few.Count > 0 ? _few.Count : reached - Next + 1;
     /// <returns>
     /// Whether the transaction was yielded completely. Otherwise the position to resume from is saved.
     /// </returns>
-    private bool YieldTransaction(IChangeWalk walk, IChangeReceiver receiver)
+    private bool YieldTransaction(IChangeIterator iterator, IChangeReceiver receiver)
     {
-        Position = IsInside ? Position : -1;
-        var place = IsInside ? _place : walk.Place;
-        while (walk.NextChange())
+        Position = IsInsideTransaction ? Position : -1;
+        var resumeAt = IsInsideTransaction ? _resumeAt : iterator.Position;
+        while (iterator.NextChange())
         {
             Position++;
-            var takesMore = !_subscriber.Filter.Wants(walk.Kind, walk.Table, walk.Key) || receiver.Take(walk);
-            if (!takesMore && receiver.LacksRoom)
+            var takesMore = !_subscriber.Filter.Wants(iterator.Kind, iterator.Table, iterator.Key) || receiver.Receive(iterator);
+            if (!takesMore && receiver.LacksMemory)
             {
-                _place = place;
+                _resumeAt = resumeAt;
 Position = Position - 1;
                 return false;
             }
 
-            place = walk.Place;
-            _searchable -= CostOfChange;
-            if ((!takesMore || _searchable <= 0) && place.Offset < walk.Length)
+            resumeAt = iterator.Position;
+            _scanBudget -= CostOfChange;
+            if ((!takesMore || _scanBudget <= 0) && resumeAt.Offset < iterator.Length)
             {
-                _place = place;
+                _resumeAt = resumeAt;
                 return false;
             }
         }

@@ -25,7 +25,7 @@ internal sealed partial class ChangeHub
     public Tally ClosedStopping { get; } = new();
 
     /// <summary>Readers that were closed because their token is no longer valid.</summary>
-    public Tally ClosedRefused { get; } = new();
+    public Tally ClosedRejected { get; } = new();
 
     /// <summary>Registers a reader.</summary>
     public void Add(Feed feed) => _feeds.TryAdd(feed, 0);

@@ -13,9 +13,9 @@ namespace RaftCluster.Node.Core.Changes;
 internal sealed partial class ChangeHub : IAsyncDisposable
 {
     /// <summary>The maximum number of transactions that are read from one view.</summary>
-    private const int MostInBatch = 512;
+    private const int MaxTransactionsInBatch = 512;
 
-    private const long MostBytesInBatch = 1 << 20;
+    private const long MaxBytesInBatch = 1 << 20;
 
     private readonly IConsensus _consensus;
     private readonly CancellationTokenSource _stop = new();
@@ -23,13 +23,13 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     private readonly Interests _interests = new();
     private readonly List<Subscriber> _found = [];
     private readonly List<Subscriber> _touched = [];
-    private readonly RenderedEvent.Maker _maker;
+    private readonly RenderedEvent.Renderer _renderer;
     private readonly SemaphoreSlim _slices = new(Math.Max(1, Environment.ProcessorCount / 2));
     private readonly Task _running;
     private TaskCompletionSource _joined = New();
 
     // Whether the hub is idle, without readers. The next reader then restarts it at the current revision.
-    private bool _rests;
+    private bool _isIdle;
 
     // Written under the lock. The hub's task reads them without it, because only it writes them unless idle. reached ≤
     // matched.
@@ -51,7 +51,7 @@ Store = store;
 Limits = limits;
 Time = time;
 Mark = mark;
-        _maker = new RenderedEvent.Maker(mark, Tables);
+        _renderer = new RenderedEvent.Renderer(mark, Tables);
         Recent = new RecentEvents(limits.RecentBytes);
         Dropped = new DroppedHistory(this);
 
@@ -91,16 +91,16 @@ Mark = mark;
     /// After this many batches, readers are woken even if there is more, before new events evict those that they must
     /// read.
     /// </summary>
-    private long MostBatches => Limits.RecentBytes / 2 / MostBytesInBatch;
+    private long MaxBatches => Limits.RecentBytes / 2 / MaxBytesInBatch;
 
     /// <summary>
     /// Waits for a permit to read a slice from the store. The permits limit the readers that are behind, so that they
     /// never take all processors from the writers.
     /// </summary>
-    public async ValueTask<Turn> TakeTurnAsync(CancellationToken cancellation)
+    public async ValueTask<ReadPermit> AcquirePermitAsync(CancellationToken cancellation)
     {
         await _slices.WaitAsync(cancellation);
-        return new Turn(_slices);
+        return new ReadPermit(_slices);
     }
 
     /// <summary>Registers a reader, which is notified of relevant revisions from now on.</summary>
@@ -108,15 +108,15 @@ Mark = mark;
     /// The reader. Its <see cref="Subscriber.Start"/> is set to the first revision that the hub covers.
     /// </param>
     /// <param name="next">The first revision that it has not seen.</param>
-    public void Join(Subscriber reader, long next)
+    public void Subscribe(Subscriber reader, long next)
     {
         lock (_gate)
         {
-            if (_rests)
+            if (_isIdle)
             {
                 // Changes that were applied while the hub was idle are read from the store.
                 Restart(Store.Applied.Revision);
-                _rests = false;
+                _isIdle = false;
                 _joined.TrySetResult();
             }
 
@@ -126,7 +126,7 @@ Mark = mark;
     }
 
     /// <summary>Unregisters a reader.</summary>
-    public void Part(Subscriber reader)
+    public void Unsubscribe(Subscriber reader)
     {
         lock (_gate)
         {
@@ -156,7 +156,7 @@ Mark = mark;
         Stop();
         await _running;
         Dropped.Dispose();
-        _maker.Dispose();
+        _renderer.Dispose();
         _slices.Dispose();
         _stop.Dispose();
     }
@@ -167,27 +167,27 @@ Mark = mark;
     {
         try
         {
-            var rests = new Gathering();
+            var coalescing = new CoalescingDelay();
 var ended = Time.GetTimestamp();
             while (true)
             {
-                await SomebodyAsync().WaitAsync(_stop.Token);
+                await WaitForReaderAsync().WaitAsync(_stop.Token);
                 await _consensus.WaitForRevisionAsync(_matched + 1, _stop.Token);
-                var begun = Time.GetTimestamp();
-                var hasMore = Pass();
-                for (var passes = 1; hasMore && passes < MostBatches; passes++)
+                var started = Time.GetTimestamp();
+                var hasMore = ReadBatch();
+                for (var passes = 1; hasMore && passes < MaxBatches; passes++)
                 {
                     // A reader that this batch concerns may be concerned by the next one too, so wake it once for both.
-                    hasMore = Pass();
+                    hasMore = ReadBatch();
                 }
 
                 // Do not pause while there is more to read, because that would delay the readers that keep up.
                 WakeTouched();
-                var gathering = hasMore ? TimeSpan.Zero : rests.Next(Time.GetElapsedTime(begun), Time.GetElapsedTime(ended, begun));
+                var delay = hasMore ? TimeSpan.Zero : coalescing.Next(Time.GetElapsedTime(started), Time.GetElapsedTime(ended, started));
                 ended = Time.GetTimestamp();
-                if (gathering > TimeSpan.Zero)
+                if (delay > TimeSpan.Zero)
                 {
-                    await Task.Delay(gathering, Time, _stop.Token);
+                    await Task.Delay(delay, Time, _stop.Token);
                 }
             }
         }
@@ -204,7 +204,7 @@ var ended = Time.GetTimestamp();
     }
 
     /// <summary>Completes when there is a reader.</summary>
-    private Task SomebodyAsync()
+    private Task WaitForReaderAsync()
     {
         lock (_gate)
         {
@@ -213,7 +213,7 @@ var ended = Time.GetTimestamp();
                 return Task.CompletedTask;
             }
 
-            _rests = true;
+            _isIdle = true;
             _joined = New();
             return _joined.Task;
         }
@@ -221,12 +221,12 @@ var ended = Time.GetTimestamp();
 
     /// <summary>Reads a batch, and marks the readers that it concerns.</summary>
     /// <returns>Whether there is more already.</returns>
-    private bool Pass()
+    private bool ReadBatch()
     {
         bool hasMore;
         using (var view = Dropped.Read(_matched + 1))
         {
-            if (!Continues(view))
+            if (!CheckContinuity(view))
             {
                 return true;
             }
@@ -253,7 +253,7 @@ var ended = Time.GetTimestamp();
     /// Whether the view has the next revision. After a snapshot is installed, it may not. All readers are then reset,
     /// and each finds out what it has missed.
     /// </summary>
-    private bool Continues(IRowReader view)
+    private bool CheckContinuity(IRowReader view)
     {
         if (_matched + 1 >= view.OldestRevision)
         {
@@ -284,25 +284,25 @@ var ended = Time.GetTimestamp();
 
     private bool Read(IRowReader view)
     {
-        using var walk = view.Changes(new ChangePlace(_matched + 1));
+        using var iterator = view.Changes(new ChangePlace(_matched + 1));
         var bytes = 0L;
-        for (var count = 0; count < MostInBatch && bytes < MostBytesInBatch; count++)
+        for (var count = 0; count < MaxTransactionsInBatch && bytes < MaxBytesInBatch; count++)
         {
-            if (!walk.NextTransaction())
+            if (!iterator.NextTransaction())
             {
                 return false;
             }
 
             RenderedEvent? rendered = null;
-            if (IsWanted(walk))
+            if (MarkReaders(iterator))
             {
-                walk.Rewind();
-                rendered = _maker.Make(walk) ?? RenderedEvent.TooLarge(_found);
+                iterator.Rewind();
+                rendered = _renderer.Render(iterator) ?? RenderedEvent.TooLarge(_found);
                 bytes += rendered.Length;
             }
 
-            bytes += walk.Length;
-            Recent.Add(walk.Revision, rendered);
+            bytes += iterator.Length;
+            Recent.Add(iterator.Revision, rendered);
         }
 
         return true;
@@ -312,18 +312,18 @@ var ended = Time.GetTimestamp();
     /// Marks the readers that the transaction concerns, and returns whether one needs a rendered event. A reader that
     /// joins later starts with the next transaction.
     /// </summary>
-    private bool IsWanted(IChangeWalk walk)
+    private bool MarkReaders(IChangeIterator iterator)
     {
         _found.Clear();
         lock (_gate)
         {
-            while (walk.NextChange())
+            while (iterator.NextChange())
             {
-                _interests.Find(walk.Kind, walk.Table, walk.Key, _found);
+                _interests.Find(iterator.Kind, iterator.Table, iterator.Key, _found);
                 if (_found.Count >= 2 * _interests.Count)
                 {
                     // A range of many rows finds the same readers again and again.
-                    Unite();
+                    Deduplicate();
                     if (_found.Count == _interests.Count)
                     {
                         break;
@@ -331,11 +331,11 @@ var ended = Time.GetTimestamp();
                 }
             }
 
-            Unite();
-            _matched = walk.Revision;
+            Deduplicate();
+            _matched = iterator.Revision;
             foreach (var reader in _found)
             {
-                reader.Mark(walk.Revision);
+                reader.Mark(iterator.Revision);
                 if (reader.Batch != _batch)
                 {
                     reader.Batch = _batch;
@@ -348,7 +348,7 @@ var ended = Time.GetTimestamp();
     }
 
     /// <summary>Removes duplicates from the found readers, and readers that start at a later revision.</summary>
-    private void Unite()
+    private void Deduplicate()
     {
         var kept = 0;
         var pass = ++_pass;
@@ -372,7 +372,7 @@ var ended = Time.GetTimestamp();
     }
 
     /// <summary>A permit to read one slice. Dispose of it when the slice is read.</summary>
-    internal readonly struct Turn(SemaphoreSlim slices) : IDisposable
+    internal readonly struct ReadPermit(SemaphoreSlim slices) : IDisposable
     {
         /// <inheritdoc/>
         public void Dispose() => slices.Release();

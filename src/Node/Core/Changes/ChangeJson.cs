@@ -32,9 +32,9 @@ internal sealed class ChangeJson : IDisposable
     public static void WriteHead(IBufferWriter<byte> output, long revision, long term, long index, long time)
     {
         var at = UnixTime.FromMicroseconds(time).UtcDateTime;
-        var room = output.GetSpan(HeadLength);
+        var buffer = output.GetSpan(HeadLength);
         var fits = Utf8.TryWrite(
-            room,
+            buffer,
             CultureInfo.InvariantCulture,
             $"{{\"revision\":{revision},\"term\":{term},\"index\":{index},\"at\":\"{at:yyyy-MM-ddTHH:mm:ss.fffZ}\",\"changes\":[",
             out var written);
@@ -43,14 +43,14 @@ internal sealed class ChangeJson : IDisposable
     }
 
     /// <summary>An upper bound for the length of a change as JSON, in any format.</summary>
-    public static long LongestOf(Row? before, Row? after) =>
-        FrameLength + (ResponseSlice.Escaped * (LengthOf(before) + LengthOf(after)));
+    public static long MaxLengthOf(Row? before, Row? after) =>
+        FrameLength + (ResponseSlice.MaxEscapedBytes * (LengthOf(before) + LengthOf(after)));
 
     /// <summary>
     /// Writes the iterator's current change, with the versions that <see cref="RowShaper"/> has read.
     /// </summary>
-    public void WriteChange(IBufferWriter<byte> output, IChangeWalk walk, (Row? Before, Row? After) versions) =>
-        WriteChange(output, NameOf(walk.Kind), walk.Table, walk.Key, versions, walk.ReadSite());
+    public void WriteChange(IBufferWriter<byte> output, IChangeIterator iterator, (Row? Before, Row? After) versions) =>
+        WriteChange(output, NameOf(iterator.Kind), iterator.Table, iterator.Key, versions, iterator.ReadSite());
 
     /// <summary>Writes a change from its parts.</summary>
     public void WriteChange(

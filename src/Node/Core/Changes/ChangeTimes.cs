@@ -8,8 +8,8 @@ internal static class ChangeTimes
     /// <summary>The time of a revision that a view has, in microseconds since 1970 (UTC).</summary>
     public static long Of(IRowReader rows, long revision)
     {
-        using var walk = rows.Changes(new ChangePlace(revision));
-        Invariant.Holds(walk.NextTransaction(), "the change log has every revision from the oldest on");
-        return walk.Time;
+        using var iterator = rows.Changes(new ChangePlace(revision));
+        Invariant.Holds(iterator.NextTransaction(), "the change log has every revision from the oldest on");
+        return iterator.Time;
     }
 }

@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Core.Changes;
 /// <param name="shaper">Reads the rows.</param>
 internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope, RowShaper shaper) : IFeedEvents
 {
-    private const int KeptCapacity = 64 << 10;
+    private const int MaxRetainedCapacity = 64 << 10;
 
     private readonly ChangeJson _json = new();
     private ArrayBufferWriter<byte> _change = new();
@@ -27,10 +27,10 @@ internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope,
     private bool _isCut;
 
     /// <inheritdoc/>
-    public bool IsInside => _waiting is not null || _isCut;
+    public bool IsInsideTransaction => _waiting is not null || _isCut;
 
     /// <inheritdoc/>
-    public bool LacksRoom => _output.LacksRoom;
+    public bool LacksMemory => _output.LacksMemory;
 
     /// <inheritdoc/>
     public bool IsFull => _output.Written >= _end;
@@ -43,17 +43,17 @@ _end = output.Written + FeedEvents.SliceBytes;
 }
 
     /// <inheritdoc/>
-    public bool Take(IChangeWalk change)
+    public bool Receive(IChangeIterator change)
     {
-        if (!Shows(change.Table))
+        if (!Includes(change.Table))
         {
             return !IsFull;
         }
 
-        _isCut = IsInside;
+        _isCut = IsInsideTransaction;
         WriteWaiting(isLast: false);
         var (before, after) = shaper.Read(change);
-        if (!_output.TakeRoom(ChangeJson.LongestOf(before, after)))
+        if (!_output.TryReserve(ChangeJson.MaxLengthOf(before, after)))
         {
             return false;
         }
@@ -61,14 +61,14 @@ _end = output.Written + FeedEvents.SliceBytes;
         _json.WriteChange(_change, change, (before, after));
         _waiting = (change.Revision, change.Time);
 _isCut = false;
-_output.Held = _change.WrittenCount;
+_output.PendingBytes = _change.WrittenCount;
         return !IsFull;
     }
 
     /// <summary>Writes a row's state at a position.</summary>
     public void WriteRow(ReadOnlySpan<byte> table, Row row, AppliedPosition position)
     {
-        if (Shows(table))
+        if (Includes(table))
         {
             _json.WriteRow(_change, table, row);
             _waiting = (position.Revision, position.Time);
@@ -82,7 +82,7 @@ _output.Held = _change.WrittenCount;
     /// <inheritdoc/>
     public void Dispose() => _json.Dispose();
 
-    private bool Shows(ReadOnlySpan<byte> table) => filter.Table is not null || table is not [(byte)'$', ..];
+    private bool Includes(ReadOnlySpan<byte> table) => filter.Table is not null || table is not [(byte)'$', ..];
 
     private void WriteWaiting(bool isLast)
     {
@@ -91,14 +91,14 @@ _output.Held = _change.WrittenCount;
             return;
         }
 
-        var parts = EventParts.Read(_change.WrittenSpan);
-        parts.Revision = revision;
-parts.Milliseconds = time / 1000;
-        envelope.Write(_output.BeginEvent(isLast ? revision : 0), parts);
+        var fields = EventFields.Read(_change.WrittenSpan);
+        fields.Revision = revision;
+fields.Milliseconds = time / 1000;
+        envelope.Write(_output.BeginEvent(isLast ? revision : 0), fields);
         _output.EndEvent();
         _waiting = null;
-_output.Held = 0;
-        _change = _change.Capacity > KeptCapacity ? new() : _change;
+_output.PendingBytes = 0;
+        _change = _change.Capacity > MaxRetainedCapacity ? new() : _change;
         _change.ResetWrittenCount();
     }
 }

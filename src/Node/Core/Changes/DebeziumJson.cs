@@ -15,7 +15,7 @@ internal sealed class DebeziumJson(string cluster)
         + $"\"name\":\"{JsonEncodedText.Encode(cluster)}\",\"db\":\"{JsonEncodedText.Encode(cluster)}\"");
 
     /// <summary>Writes one change, on one line.</summary>
-    public void Write(IBufferWriter<byte> output, in EventParts change)
+    public void Write(IBufferWriter<byte> output, in EventFields change)
     {
         var operation = change.Operation[0] switch
         {
@@ -49,7 +49,7 @@ internal sealed class DebeziumJson(string cluster)
     /// A sink finds a row by its columns, so each row gets its key as one. Where a member of the row has that name
     /// already, the key's name gets two underscores in front.
     /// </summary>
-    private static void WriteRow(IBufferWriter<byte> output, in EventParts change, ReadOnlySpan<byte> row)
+    private static void WriteRow(IBufferWriter<byte> output, in EventFields change, ReadOnlySpan<byte> row)
     {
         if (row is not [(byte)'{', ..])
         {

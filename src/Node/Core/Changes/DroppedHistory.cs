@@ -9,19 +9,19 @@ namespace RaftCluster.Node.Core.Changes;
 /// </summary>
 internal sealed class DroppedHistory : IDisposable
 {
-    private const int MostViews = 16;
+    private const int MaxViews = 16;
 
     /// <summary>
     /// How long a view is retained at most, because it pins disk space. A slower reader gets "compacted".
     /// </summary>
-    private static readonly TimeSpan _longest = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _maxRetention = TimeSpan.FromSeconds(10);
 
     private static readonly TimeSpan _period = TimeSpan.FromMilliseconds(50);
 
     private readonly ChangeHub _hub;
     private readonly ConcurrentDictionary<ChangeCursor, byte> _cursors = new();
     private readonly Lock _gate = new();
-    private readonly Queue<(IHeldView View, long Since)> _views = new();
+    private readonly Queue<(IRetainedView View, long Since)> _views = new();
     private readonly ITimer _timer;
     private bool _isDisposed;
 
@@ -31,7 +31,7 @@ internal sealed class DroppedHistory : IDisposable
         _hub = hub;
         _timer = hub.Time.CreateTimer(
             static self => ((DroppedHistory)self!).Release(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
-        hub.Store.DroppingHistory = Hold;
+        hub.Store.DroppingHistory = Retain;
     }
 
     /// <summary>Whether the disk space is needed at once.</summary>
@@ -79,18 +79,18 @@ internal sealed class DroppedHistory : IDisposable
         {
             _isDisposed = true;
             _timer.Dispose();
-            while (_views.TryDequeue(out var held))
+            while (_views.TryDequeue(out var retained))
             {
-                held.View.Dispose();
+                retained.View.Dispose();
             }
         }
     }
 
-    private void Hold(IHeldView view)
+    private void Retain(IRetainedView view)
     {
         lock (_gate)
         {
-            if (_isDisposed || _cursors.IsEmpty || _views.Count == MostViews)
+            if (_isDisposed || _cursors.IsEmpty || _views.Count == MaxViews)
             {
                 view.Dispose();
                 return;
@@ -108,7 +108,7 @@ internal sealed class DroppedHistory : IDisposable
     {
         while (true)
         {
-            (IHeldView View, long Since) oldest;
+            (IRetainedView View, long Since) oldest;
             lock (_gate)
             {
                 if (!_views.TryPeek(out oldest))
@@ -143,7 +143,7 @@ internal sealed class DroppedHistory : IDisposable
 
     private bool IsNeeded(long revision, long since)
     {
-        if (_cursors.IsEmpty || _hub.Time.GetElapsedTime(since) >= _longest || IsDiskLow?.Invoke() == true)
+        if (_cursors.IsEmpty || _hub.Time.GetElapsedTime(since) >= _maxRetention || IsDiskLow?.Invoke() == true)
         {
             return false;
         }

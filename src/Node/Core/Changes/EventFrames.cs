@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Core.Changes;
 /// <summary>The frame of a Server-Sent Event that carries a transaction.</summary>
 internal static class EventFrames
 {
-    private const int Longest = 96;
+    private const int MaxLength = 96;
 
     /// <summary>Writes what comes before the data.</summary>
     /// <param name="output">The output.</param>
@@ -16,11 +16,11 @@ internal static class EventFrames
     /// <param name="mark">The suffix of the revision, which distinguishes it from other histories' revisions.</param>
     public static void WriteBegin(IBufferWriter<byte> output, long revision, string mark)
     {
-        var room = output.GetSpan(Longest);
+        var buffer = output.GetSpan(MaxLength);
         var written = 0;
         var fits = revision == 0
-            ? Utf8.TryWrite(room, $"event: change\ndata: ", out written)
-            : Utf8.TryWrite(room, CultureInfo.InvariantCulture, $"id: {revision}{mark}\nevent: change\ndata: ", out written);
+            ? Utf8.TryWrite(buffer, $"event: change\ndata: ", out written)
+            : Utf8.TryWrite(buffer, CultureInfo.InvariantCulture, $"id: {revision}{mark}\nevent: change\ndata: ", out written);
         Invariant.Holds(fits, "a number fits into the room for it");
         output.Advance(written);
     }

@@ -1,7 +1,7 @@
 namespace RaftCluster.Node.Core.Changes;
 
 /// <summary>The phase of a reader of the change feed.</summary>
-internal enum FeedPlace
+internal enum FeedPhase
 {
     /// <summary>It is being sent the initial rows.</summary>
     InRows,
@@ -43,34 +43,34 @@ _rows = withRows ? new SnapshotRows(filter, shaper, enveloped) : null;
     public long Next => _cursor.Next;
 
     /// <summary>Whether an event is partly written. Nothing else may be written in its middle.</summary>
-    public bool IsInside => _events.IsInside;
+    public bool IsInsideTransaction => _events.IsInsideTransaction;
 
     /// <summary>Its phase, for metrics. Any thread may read it, and may see a slightly old value.</summary>
-    public FeedPlace Where 
+    public FeedPhase Phase 
 {
 get
 {
 if (Next == 0)
 {
-return FeedPlace.InRows;
+return FeedPhase.InRows;
 }
 
 if (_cursor.IsLive)
 {
-return FeedPlace.AtEnd;
+return FeedPhase.AtEnd;
 }
 
-return FeedPlace.Behind;
+return FeedPhase.Behind;
 }
 }
 
     /// <summary>The first relevant revision that it has not processed, for metrics.</summary>
     /// <param name="applied">The newest revision.</param>
     /// <returns>The revision after <paramref name="applied"/> when there is none.</returns>
-    public long FirstUnseen(long applied) => Where switch
+    public long FirstUnseen(long applied) => Phase switch
     {
-        FeedPlace.InRows => applied + 1, // The rows are as new as their view; later changes follow them.
-        FeedPlace.AtEnd when _cursor.FirstMarked is var first =>
+        FeedPhase.InRows => applied + 1, // The rows are as new as their view; later changes follow them.
+        FeedPhase.AtEnd when _cursor.FirstMarked is var first =>
             first == 0 ? applied + 1 : Math.Min(first, applied + 1),
         _ => Math.Min(Next, applied + 1),
     };
@@ -117,7 +117,7 @@ return FeedPlace.Behind;
         IFeedOutput output, SnapshotRows rows, CancellationToken cancellation)
     {
         await Task.Yield();
-        using var turn = await _hub.TakeTurnAsync(cancellation);
+        using var permit = await _hub.AcquirePermitAsync(cancellation);
         using var view = _hub.Store.Read();
         if (!rows.Begin(view))
         {

@@ -20,13 +20,13 @@ internal sealed class FeedEvents(ChangeFilter filter, RowShaper shaper) : IEvent
     private long _end;
 
     /// <summary>Whether an event is partly written.</summary>
-    public bool IsInside => _open is not null;
+    public bool IsInsideTransaction => _open is not null;
 
     /// <inheritdoc/>
     public bool IsFull => _output.Written >= _end;
 
     /// <inheritdoc/>
-    public bool LacksRoom => _output.LacksRoom;
+    public bool LacksMemory => _output.LacksMemory;
 
     /// <summary>Begins a slice.</summary>
     public void Begin(IFeedOutput output) 
@@ -36,13 +36,13 @@ _end = output.Written + SliceBytes;
 }
 
     /// <inheritdoc/>
-    public bool Take(RenderedEvent rendered) => _output.Write(rendered, filter);
+    public bool Receive(RenderedEvent rendered) => _output.Write(rendered, filter);
 
     /// <inheritdoc/>
-    public bool Take(IChangeWalk change)
+    public bool Receive(IChangeIterator change)
     {
         var (before, after) = shaper.Read(change);
-        if (!_output.TakeRoom(ChangeJson.LongestOf(before, after)))
+        if (!_output.TryReserve(ChangeJson.MaxLengthOf(before, after)))
         {
             return false;
         }

@@ -12,11 +12,11 @@ internal interface IChangeReceiver
     /// Whether it ended the slice without accepting the last change, for lack of memory. The next slice starts with
     /// that change.
     /// </summary>
-    bool LacksRoom => false;
+    bool LacksMemory => false;
 
     /// <summary>Receives the iterator's current change, which has passed the cursor's filter.</summary>
     /// <returns>False to end the slice inside this transaction. The next slice continues after this change.</returns>
-    bool Take(IChangeWalk change);
+    bool Receive(IChangeIterator change);
 
     /// <summary>Called after the last change of a transaction.</summary>
     void EndTransaction();
@@ -30,5 +30,5 @@ internal interface IEventReceiver : IChangeReceiver
 {
     /// <summary>Receives a complete transaction.</summary>
     /// <returns>False when it has no memory for it. The next slice starts with this transaction.</returns>
-    bool Take(RenderedEvent rendered);
+    bool Receive(RenderedEvent rendered);
 }

@@ -4,7 +4,7 @@ namespace RaftCluster.Node.Core.Changes;
 internal interface IFeedEvents : IChangeReceiver, IDisposable
 {
     /// <summary>Whether a transaction is partly written.</summary>
-    bool IsInside { get; }
+    bool IsInsideTransaction { get; }
 
     /// <summary>Begins a slice.</summary>
     void Begin(IFeedOutput output);

@@ -12,13 +12,13 @@ internal interface IFeedOutput
     long Written { get; }
 
     /// <summary>The bytes that wait outside the output, to be written next. They need memory too.</summary>
-    long Held { get; set; }
+    long PendingBytes { get; set; }
 
-    /// <summary>Whether <see cref="TakeRoom"/> has failed in this slice.</summary>
-    bool LacksRoom { get; }
+    /// <summary>Whether <see cref="TryReserve"/> has failed in this slice.</summary>
+    bool LacksMemory { get; }
 
     /// <summary>Reserves memory for up to so many further bytes; false when the slice must end before them.</summary>
-    bool TakeRoom(long length);
+    bool TryReserve(long length);
 
     /// <summary>Writes an event that was rendered for all readers, or the part that passes a filter.</summary>
     /// <returns>False when there is no memory for it.</returns>

@@ -6,13 +6,13 @@ namespace RaftCluster.Node.Core.Changes;
 /// A ring buffer of the newest revisions' rendered events, shared by all readers. It is bounded in bytes and in number,
 /// so that no reader can make a node retain more. Thread-safe.
 /// </summary>
-/// <param name="most">The maximum bytes of events. The newest event is kept whatever its size.</param>
-internal sealed class RecentEvents(long most)
+/// <param name="maxBytes">The maximum bytes of events. The newest event is kept whatever its size.</param>
+internal sealed class RecentEvents(long maxBytes)
 {
-    private const int MostRevisions = 1 << 16;
+    private const int MaxRevisions = 1 << 16;
 
     private readonly Lock _gate = new();
-    private readonly RenderedEvent?[] _events = new RenderedEvent?[MostRevisions];
+    private readonly RenderedEvent?[] _events = new RenderedEvent?[MaxRevisions];
     private long _first = 1;
     private long _next = 1;
     private long _bytes;
@@ -25,15 +25,15 @@ internal sealed class RecentEvents(long most)
         lock (_gate)
         {
             Invariant.Holds(revision == _next, "revisions come in order, each once");
-            if (_next - _first == MostRevisions)
+            if (_next - _first == MaxRevisions)
             {
                 RemoveFirst();
             }
 
-            _events[revision % MostRevisions] = rendered;
+            _events[revision % MaxRevisions] = rendered;
             _next++;
             _bytes += rendered?.Length ?? 0;
-            while (_bytes > most && _first < _next - 1)
+            while (_bytes > maxBytes && _first < _next - 1)
             {
                 RemoveFirst();
             }
@@ -60,15 +60,15 @@ _bytes = 0;
     {
         lock (_gate)
         {
-            var kept = revision >= _first && revision < _next;
-            rendered = kept ? _events[revision % MostRevisions] : null;
-            return kept;
+            var isCached = revision >= _first && revision < _next;
+            rendered = isCached ? _events[revision % MaxRevisions] : null;
+            return isCached;
         }
     }
 
     private void RemoveFirst()
     {
-        ref var oldest = ref _events[_first++ % MostRevisions];
+        ref var oldest = ref _events[_first++ % MaxRevisions];
         _bytes -= oldest?.Length ?? 0;
         oldest = null;
     }

@@ -99,17 +99,17 @@ _pieces = pieces;
     /// <summary>Renders events, one after the other. Not thread-safe.</summary>
     /// <param name="mark">The suffix of a revision in a cursor.</param>
     /// <param name="tables">The node's definitions.</param>
-    internal sealed class Maker(string mark = "", Definitions? tables = null) : IDisposable
+    internal sealed class Renderer(string mark = "", Definitions? tables = null) : IDisposable
     {
         /// <summary>The largest event that is kept for all readers.</summary>
-        private const int Largest = 4 << 20;
+        private const int MaxEventBytes = 4 << 20;
 
         /// <summary>
         /// The maximum length of a change record that is rendered. Its changes may be many and small.
         /// </summary>
-        private const int LongestRecord = 256 << 10;
+        private const int MaxRecordBytes = 256 << 10;
 
-        private const int KeptCapacity = 1 << 20;
+        private const int MaxRetainedCapacity = 1 << 20;
 
         private readonly ChangeJson _json = new();
         private readonly RowShaper _shaper = new(tables ?? new Definitions());
@@ -119,26 +119,26 @@ _pieces = pieces;
 
         /// <summary>Renders the iterator's current transaction. The iterator must be before its first change.</summary>
         /// <returns>The event; null when it would be too large.</returns>
-        public RenderedEvent? Make(IChangeWalk walk)
+        public RenderedEvent? Render(IChangeIterator iterator)
         {
-            if (walk.Length > LongestRecord)
+            if (iterator.Length > MaxRecordBytes)
             {
                 return null;
             }
 
             Clear();
-            EventFrames.WriteBegin(_framed, walk.Revision, mark);
+            EventFrames.WriteBegin(_framed, iterator.Revision, mark);
             var data = _framed.WrittenCount;
-            ChangeJson.WriteHead(_framed, walk.Revision, walk.Term, walk.Index, walk.Time);
-            while (walk.NextChange())
+            ChangeJson.WriteHead(_framed, iterator.Revision, iterator.Term, iterator.Index, iterator.Time);
+            while (iterator.NextChange())
             {
                 if (_pieces.Count > 0)
                 {
                     _framed.Write(","u8);
                 }
 
-                Add(walk);
-                if (_framed.WrittenCount > Largest)
+                Add(iterator);
+                if (_framed.WrittenCount > MaxEventBytes)
                 {
                     return null;
                 }
@@ -152,21 +152,21 @@ _pieces = pieces;
         /// <inheritdoc/>
         public void Dispose() => _json.Dispose();
 
-        private void Add(IChangeWalk walk)
+        private void Add(IChangeIterator iterator)
         {
             var start = _framed.WrittenCount;
 var name = _names.WrittenCount;
-            _json.WriteChange(_framed, walk, _shaper.Read(walk));
-            _names.Write(walk.Table);
-            _names.Write(walk.Key);
+            _json.WriteChange(_framed, iterator, _shaper.Read(iterator));
+            _names.Write(iterator.Table);
+            _names.Write(iterator.Key);
             _pieces.Add(new Piece(
-                walk.Kind, (byte)walk.Table.Length, (ushort)walk.Key.Length, name, start, _framed.WrittenCount - start));
+                iterator.Kind, (byte)iterator.Table.Length, (ushort)iterator.Key.Length, name, start, _framed.WrittenCount - start));
         }
 
         private void Clear()
         {
             _pieces.Clear();
-            if (_framed.Capacity > KeptCapacity)
+            if (_framed.Capacity > MaxRetainedCapacity)
             {
                 _framed = new ArrayBufferWriter<byte>(4096);
                 _names = new ArrayBufferWriter<byte>(256);

@@ -19,7 +19,7 @@ internal sealed class RowShaper(Definitions tables)
     private RowShape? _shape;
 
     /// <summary>Reads both versions of the iterator's current change.</summary>
-    public (Row? Before, Row? After) Read(IChangeWalk change)
+    public (Row? Before, Row? After) Read(IChangeIterator change)
     {
         var before = change.ReadBefore();
 var after = change.ReadAfter();

@@ -14,8 +14,8 @@ namespace RaftCluster.Node.Core.Changes;
 internal sealed class SnapshotRows(ChangeFilter filter, RowShaper shaper, DebeziumEvents? enveloped = null)
     : IDisposable
 {
-    private const int MostRowsInEvent = 256;
-    private const long MostBytesInEvent = 32 << 10;
+    private const int MaxRowsInEvent = 256;
+    private const long MaxBytesInEvent = 32 << 10;
 
     private readonly ChangeJson _json = new();
     private AppliedPosition? _position;
@@ -48,18 +48,18 @@ internal sealed class SnapshotRows(ChangeFilter filter, RowShaper shaper, Debezi
     /// <summary>Writes a slice.</summary>
     /// <param name="output">The output.</param>
     /// <param name="view">The view to read in.</param>
-    /// <param name="most">About how many bytes may be written.</param>
+    /// <param name="maxBytes">About how many bytes may be written.</param>
     /// <returns>Whether it was the last.</returns>
-    public bool Write(IFeedOutput output, IRowReader view, long most)
+    public bool Write(IFeedOutput output, IRowReader view, long maxBytes)
     {
-        var end = output.Written + most;
+        var end = output.Written + maxBytes;
         for (; _table < _tables.Count; _table++, _rest = KeyRange.Prefix(filter.Prefix))
         {
             var name = Encoding.UTF8.GetBytes(_tables[_table]);
             foreach (var stored in view.Range(_tables[_table], _rest, Revision))
             {
                 var row = shaper.Shape(view, name, Revision, stored)!;
-                if (!output.TakeRoom(ChangeJson.LongestOf(before: null, row)))
+                if (!output.TryReserve(ChangeJson.MaxLengthOf(before: null, row)))
                 {
                     _rest = _rest with { Start = row.Key.ToArray() };
                     EndEvent(output);
@@ -96,7 +96,7 @@ internal sealed class SnapshotRows(ChangeFilter filter, RowShaper shaper, Debezi
             var at = _position!.Value;
             _open = output.BeginEvent(revision: 0);
             _rowsInEvent = 0;
-            _eventEnd = output.Written + MostBytesInEvent;
+            _eventEnd = output.Written + MaxBytesInEvent;
             ChangeJson.WriteHead(_open, at.Revision, at.Term, at.Index, at.Time);
         }
         else
@@ -105,7 +105,7 @@ internal sealed class SnapshotRows(ChangeFilter filter, RowShaper shaper, Debezi
         }
 
         _json.WriteRow(_open, table, row);
-        if (++_rowsInEvent == MostRowsInEvent || output.Written >= _eventEnd)
+        if (++_rowsInEvent == MaxRowsInEvent || output.Written >= _eventEnd)
         {
             EndEvent(output);
         }

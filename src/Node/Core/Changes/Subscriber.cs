@@ -22,10 +22,10 @@ internal sealed class Subscriber(ChangeFilter filter, Action? wake = null) : IVa
     /// Up to this many marks are stored individually, so that a reader of one row in a thousand can skip the other
     /// revisions.
     /// </summary>
-    public const int Few = 16;
+    public const int MaxExactMarks = 16;
 
     private readonly Lock _marks = new();
-    private readonly long[] _marked = new long[Few];
+    private readonly long[] _marked = new long[MaxExactMarks];
     private ManualResetValueTaskSourceCore<bool> _source;
     private int _state;
     private long _first;
@@ -79,7 +79,7 @@ _count = 0;
         {
             _first = _first == 0 ? revision : _first;
             _last = revision;
-            if (_count < Few)
+            if (_count < MaxExactMarks)
             {
                 _marked[_count] = revision;
             }
@@ -90,14 +90,14 @@ _count = 0;
 
     /// <summary>Removes and returns the marks up to a revision.</summary>
     /// <param name="reached">The revision up to which the hub has published.</param>
-    /// <param name="few">Cleared, and filled with the marked revisions if they were stored individually.</param>
+    /// <param name="revisions">Cleared, and filled with the marked revisions if they were stored individually.</param>
     /// <returns>
-    /// The first revision that may be relevant; 0 for none. If <paramref name="few"/> is empty, any later one may be
+    /// The first revision that may be relevant; 0 for none. If <paramref name="revisions"/> is empty, any later one may be
     /// relevant too.
     /// </returns>
-    public long Take(long reached, List<long> few)
+    public long TakeMarks(long reached, List<long> revisions)
     {
-        few.Clear();
+        revisions.Clear();
         lock (_marks)
         {
             var first = _first;
@@ -107,12 +107,12 @@ _count = 0;
             }
 
             // Later marks stay, because the hub may be in the middle of a batch that it has not published yet.
-            if (_count <= Few)
+            if (_count <= MaxExactMarks)
             {
                 var taken = 0;
                 while (taken < _count && _marked[taken] <= reached)
                 {
-                    few.Add(_marked[taken++]);
+                    revisions.Add(_marked[taken++]);
                 }
 
                 _count -= taken;

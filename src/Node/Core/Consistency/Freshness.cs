@@ -10,17 +10,17 @@ public sealed class Freshness(TimeProvider time)
 {
     private const long Never = long.MinValue;
 
-    private long _begunAt = Never;
+    private long _startedAt = Never;
 
     /// <summary>How far this replica is behind the leader at most; null while nothing is known.</summary>
-    public TimeSpan? Staleness => Volatile.Read(ref _begunAt) is not Never and var begunAt ? time.GetElapsedTime(begunAt) : null;
+    public TimeSpan? Staleness => Volatile.Read(ref _startedAt) is not Never and var startedAt ? time.GetElapsedTime(startedAt) : null;
 
     /// <summary>Records a read index that has been applied here.</summary>
-    public void Note(ReadIndex applied)
+    public void Record(ReadIndex applied)
     {
-        for (var seen = Volatile.Read(ref _begunAt); seen < applied.BegunAt; seen = Volatile.Read(ref _begunAt))
+        for (var seen = Volatile.Read(ref _startedAt); seen < applied.StartedAt; seen = Volatile.Read(ref _startedAt))
         {
-            _ = Interlocked.CompareExchange(ref _begunAt, applied.BegunAt, seen);
+            _ = Interlocked.CompareExchange(ref _startedAt, applied.StartedAt, seen);
         }
     }
 }

@@ -14,13 +14,13 @@ internal sealed class LongReads : IDisposable
     private readonly Dictionary<ReadLane, Queue<Action>> _waiting = [];
     private readonly Queue<ReadLane> _round = new();
     private readonly SemaphoreSlim _ready = new(0);
-    private readonly int _most;
+    private readonly int _maxThreads;
     private int _threads;
-    private bool _isOver;
+    private bool _isDisposed;
 
     /// <summary>Creates the pool. Threads are started on demand.</summary>
-    /// <param name="most">The maximum number of threads; null for all processors but one.</param>
-    public LongReads(int? most = null) => _most = most ?? Math.Max(1, Environment.ProcessorCount - 1);
+    /// <param name="maxThreads">The maximum number of threads; null for all processors but one.</param>
+    public LongReads(int? maxThreads = null) => _maxThreads = maxThreads ?? Math.Max(1, Environment.ProcessorCount - 1);
 
     /// <summary>Whether some read waits for a time slice.</summary>
     public bool AnyWaits => _ready.CurrentCount > 0;
@@ -39,7 +39,7 @@ internal sealed class LongReads : IDisposable
     {
         lock (_gate)
         {
-            if (!_isOver)
+            if (!_isDisposed)
             {
                 if (!_waiting.TryGetValue(lane, out var reads))
                 {
@@ -49,7 +49,7 @@ internal sealed class LongReads : IDisposable
 
                 reads.Enqueue(read);
                 _ready.Release();
-                if (_threads < _most)
+                if (_threads < _maxThreads)
                 {
                     _threads++;
                     new Thread(Run) { Name = "long reads", IsBackground = true }.Start();
@@ -68,10 +68,10 @@ internal sealed class LongReads : IDisposable
     {
         lock (_gate)
         {
-            if (!_isOver)
+            if (!_isDisposed)
             {
-                _isOver = true;
-                _ready.Release(_most);
+                _isDisposed = true;
+                _ready.Release(_maxThreads);
             }
         }
     }
@@ -122,49 +122,49 @@ internal sealed class LongReads : IDisposable
 internal readonly record struct ReadLane(string? Caller, bool ChecksWrite);
 
 /// <summary>
-/// The time slice of one read. Code that scans rows checks <see cref="IsOver"/> after each row, and awaits
-/// <see cref="GoOnAsync(CancellationToken)"/> when it is true.
+/// The time slice of one read. Code that scans rows checks <see cref="ShouldYield"/> after each row, and awaits
+/// <see cref="YieldAsync(CancellationToken)"/> when it is true.
 /// </summary>
 /// <param name="threads">The threads on which the read continues.</param>
 /// <param name="lane">The lane in which it waits.</param>
 internal sealed class Pace(LongReads threads, ReadLane lane = default)
 {
     /// <summary>How long a read may hold a thread of the pool: most are done by then.</summary>
-    private const long FirstTurn = 1;
+    private const long FirstSliceMilliseconds = 1;
 
     /// <summary>The length of a slice on a dedicated thread, in milliseconds, when other reads wait.</summary>
-    private const long Turn = 5;
+    private const long SliceMilliseconds = 5;
 
     /// <summary>
     /// How much longer a slice lasts while no read waits. Between slices, a read notices that its client is gone.
     /// </summary>
     private const long Overtime = 50;
 
-    private const int RowsBetweenLooks = 16;
+    private const int RowsBetweenChecks = 16;
 
-    private long _end = threads.Milliseconds() + FirstTurn;
+    private long _end = threads.Milliseconds() + FirstSliceMilliseconds;
     private int _rows;
-    private Reservation? _held;
+    private Reservation? _reservation;
 
     /// <summary>Whether the read has left the thread pool.</summary>
     public bool IsLong { get; private set; }
 
     /// <summary>Counts a row, or another small step, and returns whether the slice has expired.</summary>
-    public bool IsOver => ++_rows % RowsBetweenLooks == 0 && IsLate;
+    public bool ShouldYield => ++_rows % RowsBetweenChecks == 0 && IsLate;
 
-    /// <summary>Like <see cref="IsOver"/>, after a step that may have taken long by itself.</summary>
+    /// <summary>Like <see cref="ShouldYield"/>, after a step that may have taken long by itself.</summary>
     public bool IsLate => threads.Milliseconds() - _end is > 0 and var late
         && (!IsLong || threads.AnyWaits || late > Overtime);
 
     /// <summary>Yields the thread, and continues with this read's next slice.</summary>
     /// <param name="aborted">Cancelled when the client no longer waits.</param>
-    public NextTurn GoOnAsync(CancellationToken aborted) => GoOnAsync(held: 0, aborted);
+    public NextSlice YieldAsync(CancellationToken aborted) => YieldAsync(heldBytes: 0, aborted);
 
     /// <summary>Yields the thread while the read holds so many bytes of rows.</summary>
-    public NextTurn GoOnAsync(long held, CancellationToken aborted)
+    public NextSlice YieldAsync(long heldBytes, CancellationToken aborted)
     {
         aborted.ThrowIfCancellationRequested();
-        return new NextTurn(this, held);
+        return new NextSlice(this, heldBytes);
     }
 
     /// <summary>
@@ -174,16 +174,16 @@ internal sealed class Pace(LongReads threads, ReadLane lane = default)
     public ConfiguredTaskAwaitable EndAsync() => Task.CompletedTask.ConfigureAwait(IsLong ? ConfigureAwaitOptions.ForceYielding : ConfigureAwaitOptions.None);
 
     /// <summary>The awaitable for the next slice.</summary>
-    internal readonly struct NextTurn(Pace pace, long held) : ICriticalNotifyCompletion
+    internal readonly struct NextSlice(Pace pace, long heldBytes) : ICriticalNotifyCompletion
     {
         public bool IsCompleted => false;
 
-        public NextTurn GetAwaiter() => this;
+        public NextSlice GetAwaiter() => this;
 
         public void GetResult()
         {
-            pace._held?.Dispose();
-            pace._end = pace.Threads.Milliseconds() + Turn;
+            pace._reservation?.Dispose();
+            pace._end = pace.Threads.Milliseconds() + SliceMilliseconds;
         }
 
         public void OnCompleted(Action continuation) => UnsafeOnCompleted(continuation);
@@ -191,7 +191,7 @@ internal sealed class Pace(LongReads threads, ReadLane lane = default)
         public void UnsafeOnCompleted(Action continuation)
         {
             pace.IsLong = true;
-            (pace._held ??= pace.Threads.Waiting.Open()).Resize(held);
+            (pace._reservation ??= pace.Threads.Waiting.Open()).Resize(heldBytes);
             pace.Threads.Enqueue(pace.Lane, continuation);
         }
     }

@@ -23,7 +23,7 @@ public enum ReadConsistency : byte
 public readonly record struct ReadFreshness(ReadConsistency Consistency, long SeenRevision, TimeSpan MaxStaleness);
 
 /// <summary>The result of waiting at the <see cref="ReadGate"/>.</summary>
-public enum Passage : byte
+public enum ReadGateResult : byte
 {
     /// <summary>The replica is fresh enough: a view taken from now on may be served.</summary>
     Open = 0,

@@ -10,52 +10,52 @@ namespace RaftCluster.Node.Core.Consistency;
 public sealed class ReadGate(IReadIndex consensus, IStateMachine store, Freshness freshness)
 {
     /// <summary>Waits until the replica is fresh enough.</summary>
-    /// <param name="terms">The requested freshness.</param>
+    /// <param name="requested">The requested freshness.</param>
     /// <param name="cancellation">Cancelled when the reader waits no longer.</param>
-    public ValueTask<Passage> OpenAsync(ReadFreshness terms, CancellationToken cancellation) => terms.Consistency switch
+    public ValueTask<ReadGateResult> OpenAsync(ReadFreshness requested, CancellationToken cancellation) => requested.Consistency switch
     {
 #if CHAOS
-        ReadConsistency.Linearizable when Mutant.Is(Mutant.ReadWithoutBarrier) => new(Passage.Open),
+        ReadConsistency.Linearizable when Mutant.Is(Mutant.ReadWithoutBarrier) => new(ReadGateResult.Open),
 #endif
-        ReadConsistency.Local => new(Passage.Open),
-        ReadConsistency.Session => WaitForRevisionAsync(terms.SeenRevision, cancellation),
-        ReadConsistency.Bounded when freshness.Staleness is { } staleness && staleness <= terms.MaxStaleness => new(Passage.Open),
+        ReadConsistency.Local => new(ReadGateResult.Open),
+        ReadConsistency.Session => WaitForRevisionAsync(requested.SeenRevision, cancellation),
+        ReadConsistency.Bounded when freshness.Staleness is { } staleness && staleness <= requested.MaxStaleness => new(ReadGateResult.Open),
         // A new confirmation also satisfies a bounded read, however long it takes, because it starts after the read
         // did.
         ReadConsistency.Bounded or ReadConsistency.Linearizable => ConfirmAsync(cancellation),
-        _ => throw new InvariantException($"unknown consistency {terms.Consistency}"),
+        _ => throw new InvariantException($"unknown consistency {requested.Consistency}"),
     };
 
     /// <summary>Waits until a revision is applied here.</summary>
-    public async ValueTask<Passage> WaitForRevisionAsync(long revision, CancellationToken cancellation)
+    public async ValueTask<ReadGateResult> WaitForRevisionAsync(long revision, CancellationToken cancellation)
     {
         try
         {
             await (store.Applied.Revision >= revision ? default : consensus.WaitForRevisionAsync(revision, cancellation));
-            return Passage.Open;
+            return ReadGateResult.Open;
         }
         catch (OperationCanceledException)
         {
-            return Passage.NotCaughtUp;
+            return ReadGateResult.NotCaughtUp;
         }
     }
 
     /// <summary>Gets a read index, and waits until every write acknowledged before it is applied here.</summary>
-    public async ValueTask<Passage> ConfirmAsync(CancellationToken cancellation)
+    public async ValueTask<ReadGateResult> ConfirmAsync(CancellationToken cancellation)
     {
         try
         {
             if (await ReadBarrier.WaitAsync(consensus, cancellation) is not { } readIndex)
             {
-                return Passage.NoLeader;
+                return ReadGateResult.NoLeader;
             }
 
-            freshness.Note(readIndex);
-            return Passage.Open;
+            freshness.Record(readIndex);
+            return ReadGateResult.Open;
         }
         catch (OperationCanceledException)
         {
-            return Passage.NotCaughtUp;
+            return ReadGateResult.NotCaughtUp;
         }
     }
 }

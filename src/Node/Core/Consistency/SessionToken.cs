@@ -21,8 +21,8 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
     public History History => new(ClusterId, Epoch);
 
     private const byte Format = 1;
-    private const int Checked = 1 + 8 + 4 + 8;
-    private const int Length = Checked + 6;
+    private const int ChecksumOffset = 1 + 8 + 4 + 8;
+    private const int Length = ChecksumOffset + 6;
 
     /// <summary>The length of a token, in characters.</summary>
     public const int TextLength = Length / 3 * 4;
@@ -43,10 +43,10 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
         }
 
         Span<byte> check = stackalloc byte[8];
-        XxHash3.Hash(bytes[..Checked], check);
+        XxHash3.Hash(bytes[..ChecksumOffset], check);
         var epoch = BinaryPrimitives.ReadInt32BigEndian(bytes[9..]);
         var revision = BinaryPrimitives.ReadInt64BigEndian(bytes[13..]);
-        if (!check[..6].SequenceEqual(bytes[Checked..]) || epoch < 1 || revision < 0)
+        if (!check[..6].SequenceEqual(bytes[ChecksumOffset..]) || epoch < 1 || revision < 0)
         {
             return false;
         }
@@ -64,8 +64,8 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
         BinaryPrimitives.WriteInt32BigEndian(bytes[9..], Epoch);
         BinaryPrimitives.WriteInt64BigEndian(bytes[13..], Revision);
         Span<byte> check = stackalloc byte[8];
-        XxHash3.Hash(bytes[..Checked], check);
-        check[..6].CopyTo(bytes[Checked..]);
+        XxHash3.Hash(bytes[..ChecksumOffset], check);
+        check[..6].CopyTo(bytes[ChecksumOffset..]);
         return Base64Url.EncodeToString(bytes);
     }
 }

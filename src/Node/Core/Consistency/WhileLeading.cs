@@ -31,30 +31,30 @@ internal static class WhileLeading
         var term = 0L;
         while (!stop.IsCancellationRequested)
         {
-            using var over = new CancellationTokenSource();
+            using var leadershipEnded = new CancellationTokenSource();
             var led = term;
             var serving = led == 0
                 ? Task.CompletedTask
                 : BackgroundTasks.RunAsync(
-                    name, OnFailure.Restart, token => ServeAsync(serve, led, fail, token), over.Token);
+                    name, OnFailure.Restart, token => ServeAsync(serve, led, fail, token), leadershipEnded.Token);
             try
             {
                 term = await cluster.WaitForLedTermAsync(term, stop).ConfigureAwait(false);
             }
             finally
             {
-                await over.CancelAsync().ConfigureAwait(false);
+                await leadershipEnded.CancelAsync().ConfigureAwait(false);
                 await serving.ConfigureAwait(false);
             }
         }
     }
 
     private static async Task ServeAsync(
-        Func<long, CancellationToken, Task> serve, long term, Action<StorageException> fail, CancellationToken over)
+        Func<long, CancellationToken, Task> serve, long term, Action<StorageException> fail, CancellationToken leadershipEnded)
     {
         try
         {
-            await serve(term, over).ConfigureAwait(false);
+            await serve(term, leadershipEnded).ConfigureAwait(false);
         }
         catch (StorageException failed)
         {

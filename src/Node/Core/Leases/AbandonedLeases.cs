@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Core.Leases;
 /// <param name="time">The clock.</param>
 internal sealed class AbandonedLeases(IProposer consensus, TimeProvider time)
 {
-    private const int MostAtOnce = 1000;
+    private const int MaxPerTransaction = 1000;
 
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(5);
 
@@ -45,7 +45,7 @@ internal sealed class AbandonedLeases(IProposer consensus, TimeProvider time)
         await earlier.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
         Close(leases);
         using var expiry = new CancellationTokenSource(_timeLimit, time);
-        foreach (var some in leases.Chunk(MostAtOnce))
+        foreach (var some in leases.Chunk(MaxPerTransaction))
         {
             var end = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([.. some], Term: 0)));
             await consensus.ProposeAsync(end, Durability.Quorum, expiry.Token).ConfigureAwait(false);

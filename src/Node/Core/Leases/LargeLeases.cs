@@ -30,19 +30,19 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
     /// <param name="id">The lease.</param>
     /// <param name="term">The Raft term in which it expired; 0 when it is revoked.</param>
     /// <param name="cancellation">Cancels the steps.</param>
-    /// <param name="room">The maximum <see cref="EntryCost"/> of a step, and of the end.</param>
+    /// <param name="maxCost">The maximum <see cref="EntryCost"/> of a step, and of the end.</param>
     /// <returns>Null when the lease can be ended now; otherwise the result to report for its end.</returns>
     public async ValueTask<Proposal?> TrimAsync(
-        long id, long term, CancellationToken cancellation, long room = long.MaxValue)
+        long id, long term, CancellationToken cancellation, long maxCost = long.MaxValue)
     {
         // Concurrent puts can take a lease slightly beyond the budget.
-        var most = budget + (budget / 8);
-        for (; NextStep(id, term, most, room) is { } step; most = Math.Min(budget, Step))
+        var maxMemory = budget + (budget / 8);
+        for (; NextStep(id, term, maxMemory, maxCost) is { } step; maxMemory = Math.Min(budget, Step))
         {
             var entry = EntryCodec.EncodeTransaction(Transaction.Of(step));
             entry = Fences.IsEmpty ? entry : EntryCodec.EncodeFramed(null, Fences.AsSpan(), entry);
-            var answer = await consensus.ProposeAsync(entry, Durability.Quorum, cancellation).ConfigureAwait(false);
-            switch (answer)
+            var response = await consensus.ProposeAsync(entry, Durability.Quorum, cancellation).ConfigureAwait(false);
+            switch (response)
             {
                 case Proposal.Done { Outcome: Outcome.Transacted { Results: [OperationResult.LeasesEnded ended] } }:
                     if (ended.Rows == 0)
@@ -57,9 +57,9 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
                     return null;
                 case Proposal.NoRoom when term > 0:
                     // No client waits for an expiry, and the lease service resumes it later.
-                    return answer;
+                    return response;
                 default:
-                    return Conclude(answer);
+                    return Conclude(response);
             }
         }
 
@@ -79,18 +79,18 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
         _ => new Proposal.Unknown("only some rows of the lease were removed"),
     };
 
-    /// <returns>Null when the lease's keys need no more than <paramref name="most"/>, and its rows fit.</returns>
-    private Operation.TrimLease? NextStep(long id, long term, long most, long room)
+    /// <returns>Null when the lease's keys need no more than <paramref name="maxMemory"/>, and its rows fit.</returns>
+    private Operation.TrimLease? NextStep(long id, long term, long maxMemory, long maxCost)
     {
         using var view = store.Read();
         var rows = ImmutableArray.CreateBuilder<RowName>();
 var memory = 0L;
-        var cost = room < long.MaxValue ? new EntryCost(view, room) : null;
+        var cost = maxCost < long.MaxValue ? new EntryCost(view, maxCost) : null;
         foreach (var row in view.RowsOfLease(id).Where(static row => row.Table != SystemTables.Locks))
         {
             memory += RemovalMemory.OfLeasedRow(row.Key.Length);
             cost?.Remove(row);
-            if ((memory > most || cost?.Bytes > room) && rows.Count > 0)
+            if ((memory > maxMemory || cost?.Bytes > maxCost) && rows.Count > 0)
             {
                 return view.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), view.Position.Revision) is { } lease
                     ? new Operation.TrimLease(id, lease.Created, term, rows.ToImmutable())

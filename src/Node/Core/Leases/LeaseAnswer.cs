@@ -8,9 +8,9 @@ public abstract record LeaseAnswer
     }
 
     /// <summary>The lease is alive.</summary>
-    /// <param name="Term">Its TTL: how long it lives without a keep-alive.</param>
+    /// <param name="Ttl">Its TTL: how long it lives without a keep-alive.</param>
     /// <param name="Remaining">The minimum time that it has left.</param>
-    public sealed record Alive(TimeSpan Term, TimeSpan Remaining) : LeaseAnswer;
+    public sealed record Alive(TimeSpan Ttl, TimeSpan Remaining) : LeaseAnswer;
 
     /// <summary>There is no such lease.</summary>
     public sealed record Absent : LeaseAnswer;

@@ -29,7 +29,7 @@ internal sealed class LeaseBook
     /// <summary>
     /// How many stale items, of leases that ended early, the heap may have beyond twice the number of leases.
     /// </summary>
-    private const int SpareRoom = 1024;
+    private const int MaxStaleItems = 1024;
 
     private readonly Dictionary<long, Entry> _leases = [];
     private PriorityQueue<long, TimeSpan> _due = new();
@@ -38,27 +38,27 @@ internal sealed class LeaseBook
     public int Count => _leases.Count;
 
     /// <summary>The number of items in the heap.</summary>
-    public int Places => _due.Count;
+    public int HeapSize => _due.Count;
 
     /// <summary>When to check again; null when nothing can expire. It may be too early, but never too late.</summary>
     public TimeSpan? Next => _due.TryPeek(out _, out var at) ? at : null;
 
     /// <summary>Adds a lease with its full TTL from <paramref name="now"/> on. A known lease stays unchanged.</summary>
-    public void Add(long id, long created, TimeSpan term, TimeSpan now)
+    public void Add(long id, long created, TimeSpan ttl, TimeSpan now)
     {
         if (!_leases.TryGetValue(id, out var known) || known.Created < created)
         {
-            _leases[id] = new Entry { Created = created, Term = term, Ends = now + term };
-            _due.Enqueue(id, now + term);
+            _leases[id] = new Entry { Created = created, Ttl = ttl, Ends = now + ttl };
+            _due.Enqueue(id, now + ttl);
         }
     }
 
     /// <summary>Extends a lease to at least a given time, even if it is new or its end was proposed.</summary>
-    public void Renew(long id, long created, TimeSpan term, TimeSpan ends)
+    public void Renew(long id, long created, TimeSpan ttl, TimeSpan ends)
     {
         if (!_leases.TryGetValue(id, out var known))
         {
-            Add(id, created, term, ends - term);
+            Add(id, created, ttl, ends - ttl);
         }
         else if (known.Created < created)
         {
@@ -90,7 +90,7 @@ internal sealed class LeaseBook
         }
 
         _leases.Remove(id);
-        if (_due.Count > (2 * _leases.Count) + SpareRoom)
+        if (_due.Count > (2 * _leases.Count) + MaxStaleItems)
         {
             // Rebuild the heap, because leases that end early would otherwise fill it until their expiry times.
             _due = new PriorityQueue<long, TimeSpan>(
@@ -110,15 +110,15 @@ internal sealed class LeaseBook
         }
 
         // Its item in the heap is now too early, and is moved when it reaches the top.
-        lease.Ends = Later(lease.Ends, from + lease.Term);
-        lease.WasKept = true;
+        lease.Ends = Later(lease.Ends, from + lease.Ttl);
+        lease.WasKeptAlive = true;
         return true;
     }
 
     /// <summary>Moves a lease's expiry earlier, unless it was kept alive since it was added.</summary>
     public void Shorten(long id, long created, TimeSpan ends)
     {
-        if (_leases.TryGetValue(id, out var lease) && lease.Created == created && !lease.WasKept && ends < lease.Ends)
+        if (_leases.TryGetValue(id, out var lease) && lease.Created == created && !lease.WasKeptAlive && ends < lease.Ends)
         {
             lease.Ends = ends;
             _due.Enqueue(id, ends);
@@ -135,29 +135,29 @@ internal sealed class LeaseBook
         }
 
         lease.Holds++;
-        lease.WasKept = true;
+        lease.WasKeptAlive = true;
         return true;
     }
 
     /// <summary>Releases a hold. The lease has its full TTL from then on.</summary>
-    public void LetGo(long id, TimeSpan now)
+    public void ReleaseHold(long id, TimeSpan now)
     {
         if (_leases.TryGetValue(id, out var lease) && lease.Holds > 0)
         {
             lease.Holds--;
-            lease.Ends = Later(lease.Ends, now + lease.Term);
+            lease.Ends = Later(lease.Ends, now + lease.Ttl);
         }
     }
 
     /// <summary>A lease's TTL and expiry time; null when there is no such lease.</summary>
-    public (TimeSpan Term, TimeSpan Ends, bool IsEnding)? Look(long id, TimeSpan now) =>
+    public (TimeSpan Term, TimeSpan Ends, bool IsEnding)? Find(long id, TimeSpan now) =>
         _leases.TryGetValue(id, out var lease)
-            ? (lease.Term, lease.Holds > 0 ? Later(lease.Ends, now + lease.Term) : lease.Ends, lease.IsEnding)
+            ? (lease.Ttl, lease.Holds > 0 ? Later(lease.Ends, now + lease.Ttl) : lease.Ends, lease.IsEnding)
             : null;
 
     /// <summary>Whether a lease is alive because of a keep-alive or a hold.</summary>
     public bool IsKeptAlive(long id, TimeSpan now) =>
-        _leases.TryGetValue(id, out var lease) && lease is { WasKept: true, IsEnding: false } && lease.Ends > now;
+        _leases.TryGetValue(id, out var lease) && lease is { WasKeptAlive: true, IsEnding: false } && lease.Ends > now;
 
     /// <summary>Whether a lease is there and is being ended.</summary>
     public bool IsEnding(long id) => _leases.TryGetValue(id, out var lease) && lease.IsEnding;
@@ -169,11 +169,11 @@ internal sealed class LeaseBook
     /// Returns the expired leases, and marks them as ending, so that they can't be kept alive any more.
     /// </summary>
     /// <param name="now">The moment.</param>
-    /// <param name="most">The maximum number.</param>
-    public List<DueLease> TakeDue(TimeSpan now, int most)
+    /// <param name="maxCount">The maximum number.</param>
+    public List<DueLease> TakeDue(TimeSpan now, int maxCount)
     {
         var due = new List<DueLease>();
-        while (due.Count < most && _due.TryPeek(out var id, out var at) && at <= now)
+        while (due.Count < maxCount && _due.TryPeek(out var id, out var at) && at <= now)
         {
             _due.Dequeue();
             if (!_leases.TryGetValue(id, out var lease) || lease.IsEnding)
@@ -183,7 +183,7 @@ internal sealed class LeaseBook
 
             if (lease.Holds > 0 && lease.Ends <= now)
             {
-                lease.Ends = now + lease.Term;
+                lease.Ends = now + lease.Ttl;
             }
 
             if (lease.Ends > now)
@@ -220,7 +220,7 @@ internal sealed class LeaseBook
     {
         public required long Created { get; set; }
 
-        public required TimeSpan Term { get; init; }
+        public required TimeSpan Ttl { get; init; }
 
         public required TimeSpan Ends { get; set; }
 
@@ -228,6 +228,6 @@ internal sealed class LeaseBook
 
         public bool IsEnding { get; set; }
 
-        public bool WasKept { get; set; }
+        public bool WasKeptAlive { get; set; }
     }
 }

@@ -37,10 +37,10 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
     /// <summary>
     /// How often a batch is tried while the lock's row keeps changing, before its waiters are removed one by one.
     /// </summary>
-    private const int MostTries = 3;
+    private const int MaxTries = 3;
 
     /// <summary>The maximum number of single removals in one entry.</summary>
-    private const int MostOneByOne = 32;
+    private const int MaxOneByOne = 32;
 
     private readonly Lock _gate = new();
     private readonly Dictionary<string, List<Leaver>> _leaving = new(StringComparer.Ordinal);
@@ -66,7 +66,7 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
 
         if (isFirst)
         {
-            BackgroundTasks.StartJob("lock exits", () => RunAsync(name), () => AnswerUnknown(name));
+            BackgroundTasks.StartJob("lock exits", () => RunAsync(name), () => FailPending(name));
         }
 
         return await leaver.Task.ConfigureAwait(false);
@@ -74,7 +74,7 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
 
     private async Task RunAsync(string name)
     {
-        while (Take(name) is { } leavers)
+        while (TakeBatch(name) is { } leavers)
         {
             try
             {
@@ -92,7 +92,7 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
     /// <summary>
     /// Fails the pending leavers when the job has failed. Otherwise later leavers would wait for a job that has ended.
     /// </summary>
-    private void AnswerUnknown(string name)
+    private void FailPending(string name)
     {
         lock (_gate)
         {
@@ -101,7 +101,7 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
         }
     }
 
-    private Leaver[]? Take(string name)
+    private Leaver[]? TakeBatch(string name)
     {
         lock (_gate)
         {
@@ -120,7 +120,7 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
 
     private async Task LeaveAsync(string name, Leaver[] leavers, CancellationToken cancellation)
     {
-        for (var tries = 0; tries < MostTries; tries++)
+        for (var tries = 0; tries < MaxTries; tries++)
         {
             if (await TryTogetherAsync(name, leavers, cancellation).ConfigureAwait(false))
             {
@@ -128,7 +128,7 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
             }
         }
 
-        foreach (var some in leavers.Chunk(MostOneByOne))
+        foreach (var some in leavers.Chunk(MaxOneByOne))
         {
             var leave = Transaction.Of([.. some.Select(leaver => new Operation.LeaveQueue(name, leaver.Owner))]);
             if (await ProposeAsync(leave, cancellation).ConfigureAwait(false) is not { } done)

@@ -14,10 +14,10 @@ public abstract record LockTurn
     /// <summary>It holds the lock now, and this node leads.</summary>
     /// <param name="Fence">The grant's fencing token.</param>
     /// <param name="Lease">Its lease, which has just been given its full TTL.</param>
-    /// <param name="Term">The lease's TTL.</param>
+    /// <param name="Ttl">The lease's TTL.</param>
     /// <param name="Since">Since when, in microseconds since 1970 (UTC).</param>
     /// <param name="Revision">The revision at which that is true.</param>
-    public sealed record Holds(long Fence, long Lease, TimeSpan Term, long Since, long Revision) : LockTurn;
+    public sealed record Holds(long Fence, long Lease, TimeSpan Ttl, long Since, long Revision) : LockTurn;
 
     /// <summary>
     /// It has lost its position in the queue: the lease was revoked, or expired under another leader.
@@ -34,7 +34,7 @@ public abstract record LockTurn
 /// </summary>
 /// <param name="leases">Tracks the leases, and keeps a waiter's lease alive.</param>
 /// <param name="store">The rows.</param>
-public sealed class LockQueue(LeaseKeeper leases, IStateMachine store)
+public sealed class LockQueue(LeaseService leases, IStateMachine store)
 {
     /// <summary>
     /// Waits, and keeps the waiter's lease alive, until the owner holds the lock or is no longer in its queue.
@@ -50,20 +50,20 @@ public sealed class LockQueue(LeaseKeeper leases, IStateMachine store)
             while (await leases.LeadsAsync(cancellation).ConfigureAwait(false))
             {
                 cancellation.ThrowIfCancellationRequested();
-                var (row, revision) = Look(name);
+                var (row, revision) = Read(name);
                 if (row?.Holder is { } holder && holder.Owner == owner)
                 {
                     return await ConfirmAsync(row, holder, revision, cancellation).ConfigureAwait(false);
                 }
 
-                if (row is null || Place(row, owner) is not { } place)
+                if (row is null || PositionOf(row, owner) is not { } position)
                 {
                     return new LockTurn.Lost();
                 }
 
-                var lease = row.Waiters[place].Lease;
+                var lease = row.Waiters[position].Lease;
                 hold ??= await leases.HoldAsync(lease, cancellation).ConfigureAwait(false);
-                var before = place == 0 ? row.Holder!.Lease : row.Waiters[place - 1].Lease;
+                var before = position == 0 ? row.Holder!.Lease : row.Waiters[position - 1].Lease;
                 var next = await Task.WhenAny(leases.WhenEnded(before), leases.WhenEnded(lease)).WaitAsync(cancellation).ConfigureAwait(false);
                 await next.ConfigureAwait(false);
                 await Task.Yield();
@@ -81,7 +81,7 @@ public sealed class LockQueue(LeaseKeeper leases, IStateMachine store)
     /// Reads a lock's row on this node, and the revision of that read. The row is null when the lock is free and guards
     /// nothing.
     /// </summary>
-    public (LockRow? Row, long Revision) Look(string name)
+    public (LockRow? Row, long Revision) Read(string name)
     {
         using var view = store.Read();
         var revision = view.Position.Revision;
@@ -93,18 +93,18 @@ public sealed class LockQueue(LeaseKeeper leases, IStateMachine store)
     private async ValueTask<LockTurn> ConfirmAsync(LockRow row, LockHolder holder, long revision, CancellationToken cancellation) =>
         await leases.KeepAliveAsync(holder.Lease, cancellation).ConfigureAwait(false) switch
         {
-            LeaseAnswer.Alive alive => new LockTurn.Holds(row.Fence, holder.Lease, alive.Term, holder.Since, revision),
+            LeaseAnswer.Alive alive => new LockTurn.Holds(row.Fence, holder.Lease, alive.Ttl, holder.Since, revision),
             LeaseAnswer.NotLeader => new LockTurn.NotLeader(),
             _ => new LockTurn.Lost(),
         };
 
-    private static int? Place(LockRow row, string owner)
+    private static int? PositionOf(LockRow row, string owner)
     {
-        for (var place = 0; place < row.Waiters.Length; place++)
+        for (var position = 0; position < row.Waiters.Length; position++)
         {
-            if (row.Waiters[place].Owner == owner)
+            if (row.Waiters[position].Owner == owner)
             {
-                return place;
+                return position;
             }
         }
 

@@ -65,7 +65,7 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
     /// </summary>
     public Task SkipGoneAsync(string name)
     {
-        if (Volatile.Read(ref _inGrace) == 0 || queue.Look(name).Row is not { } row)
+        if (Volatile.Read(ref _inGrace) == 0 || queue.Read(name).Row is not { } row)
         {
             return Task.CompletedTask;
         }
@@ -82,19 +82,19 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
         }
     }
 
-    private void Leave(Visitor visitor, bool isAnswered, long abandonedLease)
+    private void Leave(Visitor visitor, bool isResponded, long abandonedLease)
     {
         lock (_gate)
         {
             visitor.Requests--;
-            visitor.IsAnswered |= isAnswered;
+            visitor.IsResponded |= isResponded;
             visitor.AbandonedLease = abandonedLease == 0 ? visitor.AbandonedLease : abandonedLease;
             if (visitor.Requests > 0)
             {
                 return;
             }
 
-            if (visitor.IsAnswered || visitor.AbandonedLease == 0)
+            if (visitor.IsResponded || visitor.AbandonedLease == 0)
             {
                 Forget(visitor);
                 return;
@@ -103,12 +103,12 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
             Interlocked.Increment(ref _inGrace);
         }
 
-        BackgroundTasks.StartJob("abandoned lock request", () => GiveUpAsync(visitor), () => LeaveToLease(visitor));
+        BackgroundTasks.StartJob("abandoned lock request", () => RemoveAfterGraceAsync(visitor), () => LeaveToLease(visitor));
     }
 
-    private async Task GiveUpAsync(Visitor visitor)
+    private async Task RemoveAfterGraceAsync(Visitor visitor)
     {
-        if (await WaitForTurnAsync(visitor).ConfigureAwait(false) is LockTurn.NotLeader)
+        if (await WaitForGrantAsync(visitor).ConfigureAwait(false) is LockTurn.NotLeader)
         {
             // The owner may already have retried at the next leader.
             LeaveToLease(visitor);
@@ -133,7 +133,7 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
     }
 
     /// <returns>Null when the grace period ends first.</returns>
-    private async Task<LockTurn?> WaitForTurnAsync(Visitor visitor)
+    private async Task<LockTurn?> WaitForGrantAsync(Visitor visitor)
     {
         using var grace = new CancellationTokenSource(Grace, time);
         try
@@ -215,7 +215,7 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
     {
         private readonly LockVisits _visits;
         private readonly Visitor _visitor;
-        private bool _isAnswered;
+        private bool _isResponded;
         private long _abandonedLease;
 
         internal Visit(LockVisits visits, Visitor visitor, Task admitted)
@@ -231,13 +231,13 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
         public Task Admitted { get; }
 
         /// <summary>Records that the owner has its response, so nothing is cleaned up for it.</summary>
-        public void Answered() => _isAnswered = true;
+        public void Responded() => _isResponded = true;
 
         /// <summary>Records that the client has left without being told that it holds the lock by this lease.</summary>
         public void Abandoned(long lease) => _abandonedLease = lease;
 
         /// <inheritdoc/>
-        public void Dispose() => _visits.Leave(_visitor, _isAnswered, _abandonedLease);
+        public void Dispose() => _visits.Leave(_visitor, _isResponded, _abandonedLease);
     }
 
     /// <summary>The state of one owner at one lock.</summary>
@@ -252,7 +252,7 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
 
         public int Requests { get; set; }
 
-        public bool IsAnswered { get; set; }
+        public bool IsResponded { get; set; }
 
         /// <summary>The lease of a queue position or grant that its client has abandoned; 0 for none.</summary>
         public long AbandonedLease { get; set; }

@@ -4,13 +4,13 @@ namespace RaftCluster.Node.Core.Leases;
 
 /// <summary>
 /// A leader's lease state for one Raft term. Everything but the tasks is guarded by the lock of
-/// <see cref="LeaseKeeper"/>.
+/// <see cref="LeaseService"/>.
 /// </summary>
 #pragma warning disable CA1001 // Its fields have neither timers nor handles, and late callers may still use them.
 internal sealed class Tenure(long term)
 #pragma warning restore CA1001
 {
-    private readonly CancellationTokenSource _over = new();
+    private readonly CancellationTokenSource _ended = new();
     private readonly TaskCompletionSource _loaded = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly SemaphoreSlim _due = new(0, 1);
     private readonly Dictionary<long, TaskCompletionSource> _watched = [];
@@ -31,10 +31,10 @@ internal sealed class Tenure(long term)
     public TimeSpan? Armed { get; set; }
 
     /// <summary>Cancelled when the node no longer leads in this term.</summary>
-    public CancellationToken Over => _over.Token;
+    public CancellationToken Cancellation => _ended.Token;
 
     /// <summary>Whether the tenure has ended.</summary>
-    public bool IsOver => _over.IsCancellationRequested;
+    public bool HasEnded => _ended.IsCancellationRequested;
 
     /// <summary>Completes when all leases are loaded, or the tenure has ended.</summary>
     public Task Loaded => _loaded.Task;
@@ -70,7 +70,7 @@ internal sealed class Tenure(long term)
     /// <summary>Completes when a lease has ended, or the tenure has; at once when it is not there.</summary>
     public Task WhenEnded(long id)
     {
-        if (_over.IsCancellationRequested || Book.Look(id, default) is null)
+        if (_ended.IsCancellationRequested || Book.Find(id, default) is null)
         {
             return Task.CompletedTask;
         }
@@ -84,7 +84,7 @@ internal sealed class Tenure(long term)
     }
 
     /// <summary>Some lease may be due: wakes <see cref="WaitForDueAsync"/>.</summary>
-    public void NoteDue()
+    public void SignalDue()
     {
         Armed = null;
         if (_due.CurrentCount == 0)
@@ -95,13 +95,13 @@ internal sealed class Tenure(long term)
 
     /// <summary>Waits until some lease may be due.</summary>
     /// <exception cref="OperationCanceledException">The tenure has ended.</exception>
-    public Task WaitForDueAsync() => _due.WaitAsync(Over);
+    public Task WaitForDueAsync() => _due.WaitAsync(Cancellation);
 
     /// <summary>Ends the tenure, and wakes all waiters so that they check again.</summary>
     public void End()
     {
         // Cancel asynchronously, because the continuations must not run under the service's lock.
-        _ = _over.CancelAsync();
+        _ = _ended.CancelAsync();
         _loaded.TrySetResult();
         foreach (var watched in _watched.Values)
         {

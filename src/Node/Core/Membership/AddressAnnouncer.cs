@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Core.Membership;
 internal sealed partial class AddressAnnouncer : IAsyncDisposable
 {
     private static readonly TimeSpan _firstPause = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan _longestPause = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _maxPause = TimeSpan.FromSeconds(5);
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
@@ -38,23 +38,23 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
         using var client = new MembersClient(options.Security, () => consensus.Status.Members.Select(member => member.Member));
         try
         {
-            string? told = null;
-            for (var pause = _firstPause; Differs(options, consensus); pause = Backoff.Next(pause, _longestPause))
+            string? lastReason = null;
+            for (var pause = _firstPause; Differs(options, consensus); pause = Backoff.Next(pause, _maxPause))
             {
                 var known = consensus.Status.Members.Select(member => member.Member).Where(member => member.Id != options.Node);
-                foreach (var at in known.Select(member => member.Url).Append(options.Http))
+                foreach (var apiUrl in known.Select(member => member.Url).Append(options.Http))
                 {
-                    var reply = await client.MoveAsync(at, options, _stopping.Token);
+                    var reply = await client.MoveAsync(apiUrl, options, _stopping.Token);
                     if (reply is MembersReply.Done)
                     {
-                        LogMoved(log, options.Node, Addresses.Show(options.Http), options.Peer.ToString());
+                        LogMoved(log, options.Node, Addresses.Format(options.Http), options.Peer.ToString());
                         return;
                     }
 
-                    var why = reply is MembersReply.Refused no ? no.Why : ((MembersReply.NotNow)reply).Why;
-                    if (why != told)
+                    var why = reply is MembersReply.Refused rejected ? rejected.Reason : ((MembersReply.NotNow)reply).Reason;
+                    if (why != lastReason)
                     {
-                        told = why;
+                        lastReason = why;
                         LogNotYet(log, options.Node, why);
                     }
                 }

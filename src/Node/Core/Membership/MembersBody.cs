@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Core.Membership;
 internal sealed record MembersBody(
     [Described("The cluster's name.")] string Cluster,
     [Described(HexDigits = 16)] string ClusterId,
-    [Described(Least = 1)] int Epoch,
+    [Described(Minimum = 1)] int Epoch,
     [Described("The entry by which these are the members; 0 while they are those the cluster began with.")] long Index,
     [Described("That entry's term.")] long Term,
     [Described("Whether that entry is committed.")] bool Committed,
@@ -58,7 +58,7 @@ internal sealed record MemberBody(
         status.Member.Id,
         MemberWords.Of(status.Configured.Role),
         MemberWords.Of(status.Configured.Promotion),
-        Addresses.Show(status.Member.Url),
+        Addresses.Format(status.Member.Url),
         status.Member.Peer.ToString(),
         status.MatchIndex,
         status.MatchIndex is { } match ? Math.Max(0, lastIndex - match) : null,

@@ -20,12 +20,12 @@ internal abstract record MembersReply
     public sealed record Done(MembersBody Members) : MembersReply;
 
     /// <summary>The request failed for now, and may be retried.</summary>
-    public sealed record NotNow(string Why) : MembersReply;
+    public sealed record NotNow(string Reason) : MembersReply;
 
     /// <summary>The request was rejected.</summary>
-    /// <param name="Why">The reason.</param>
+    /// <param name="Reason">The reason.</param>
     /// <param name="ByNode">Whether a node rejected it, rather than an intermediary such as a proxy.</param>
-    public sealed record Refused(string Why, bool ByNode = false) : MembersReply;
+    public sealed record Refused(string Reason, bool ByNode = false) : MembersReply;
 }
 
 /// <summary>
@@ -52,36 +52,36 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
     /// <summary>
     /// Requests to become a member. It is idempotent: a node that is a member already gets the same response.
     /// </summary>
-    public Task<MembersReply> JoinAsync(Uri at, NodeOptions options, CancellationToken token) => SendAsync(
+    public Task<MembersReply> JoinAsync(Uri url, NodeOptions options, CancellationToken token) => SendAsync(
         HttpMethod.Post,
-        at,
+        url,
         "/v1/members",
-        new JoinBody(options.Node, Addresses.Show(options.Http), options.Peer.ToString(), MemberWords.Of(options.Promote)),
+        new JoinBody(options.Node, Addresses.Format(options.Http), options.Peer.ToString(), MemberWords.Of(options.Promote)),
         token);
 
     /// <summary>Lists the members.</summary>
-    /// <param name="at">The node's API.</param>
+    /// <param name="url">The node's API.</param>
     /// <param name="token">Cancels the request.</param>
     /// <param name="wait">How long it may wait for a leader.</param>
-    public Task<MembersReply> ListAsync(Uri at, CancellationToken token, string wait = "2s") =>
-        SendAsync(HttpMethod.Get, at, $"/v1/members?wait={wait}", body: null, token);
+    public Task<MembersReply> ListAsync(Uri url, CancellationToken token, string wait = "2s") =>
+        SendAsync(HttpMethod.Get, url, $"/v1/members?wait={wait}", body: null, token);
 
     /// <summary>Changes this node's addresses in the membership.</summary>
-    public Task<MembersReply> MoveAsync(Uri at, NodeOptions options, CancellationToken token) => SendAsync(
+    public Task<MembersReply> MoveAsync(Uri url, NodeOptions options, CancellationToken token) => SendAsync(
         HttpMethod.Patch,
-        at,
+        url,
         $"/v1/members/{options.Node}",
-        new JoinBody(Id: null, Addresses.Show(options.Http), options.Peer.ToString(), Promote: null),
+        new JoinBody(Id: null, Addresses.Format(options.Http), options.Peer.ToString(), Promote: null),
         token);
 
     /// <inheritdoc/>
     public void Dispose() => _http.Dispose();
 
-    private async Task<MembersReply> SendAsync(HttpMethod method, Uri at, string target, JoinBody? body, CancellationToken token)
+    private async Task<MembersReply> SendAsync(HttpMethod method, Uri url, string target, JoinBody? body, CancellationToken token)
     {
         try
         {
-            using var request = new HttpRequestMessage(method, new Uri(security.AddressOf(at), target));
+            using var request = new HttpRequestMessage(method, new Uri(security.AddressOf(url), target));
             security.Authorize(request);
             if (body is not null)
             {
@@ -89,16 +89,16 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
                 request.Content.Headers.ContentType = new MediaTypeHeaderValue("application/json");
             }
 
-            using var answer = await _http.SendAsync(request, token);
-            var bytes = await answer.Content.ReadAsByteArrayAsync(token);
-            return answer.StatusCode is HttpStatusCode.OK or HttpStatusCode.Created
+            using var response = await _http.SendAsync(request, token);
+            var bytes = await response.Content.ReadAsByteArrayAsync(token);
+            return response.StatusCode is HttpStatusCode.OK or HttpStatusCode.Created
                 ? Read(bytes)
-                : Refusal(at, answer.StatusCode, bytes);
+                : ReadFailure(url, response.StatusCode, bytes);
         }
         catch (Exception lost) when (lost is HttpRequestException or SocketException or IOException
             || (lost is OperationCanceledException && !token.IsCancellationRequested))
         {
-            return new MembersReply.NotNow($"{Addresses.Show(at)} did not respond: {OneLine.Of(lost)}");
+            return new MembersReply.NotNow($"{Addresses.Format(url)} did not respond: {OneLine.Of(lost)}");
         }
     }
 
@@ -117,7 +117,7 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
         }
     }
 
-    private static MembersReply Refusal(Uri at, HttpStatusCode status, byte[] bytes)
+    private static MembersReply ReadFailure(Uri url, HttpStatusCode status, byte[] bytes)
     {
         ProblemBody? problem = null;
         try
@@ -129,7 +129,7 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
             // The body came from an intermediary, so only the status counts.
         }
 
-        var why = $"{Addresses.Show(at)} says {(int)status}{(problem?.Detail is { } detail ? $": {detail}" : "")}";
+        var why = $"{Addresses.Format(url)} says {(int)status}{(problem?.Detail is { } detail ? $": {detail}" : "")}";
 
         // An unknown outcome is retried too, because joining is idempotent.
         return (int)status >= 500 || problem is { Retryable: true } ? new MembersReply.NotNow(why)

@@ -13,7 +13,7 @@ namespace RaftCluster.Node.Core.Routing;
 /// </summary>
 internal sealed class TableRouter(IStateMachine store)
 {
-    private Known _known = new(-1, 0, FrozenDictionary<string, Table>.Empty, FrozenDictionary<long, Table>.Empty);
+    private Known _cache = new(-1, 0, FrozenDictionary<string, Table>.Empty, FrozenDictionary<long, Table>.Empty);
     private ImmutableHashSet<long> _droppedElsewhere = [];
 
     /// <summary>The tables without a leader.</summary>
@@ -23,7 +23,7 @@ internal sealed class TableRouter(IStateMachine store)
     public IReadOnlyList<Table> Placed => Newest().Placed;
 
     /// <summary>The tables without a leader that every voter has in full.</summary>
-    public IReadOnlyList<Table> OfVoters => Newest().OfVoters;
+    public IReadOnlyList<Table> FullyReplicated => Newest().FullyReplicated;
 
     /// <summary>Finds a table without a leader.</summary>
     /// <param name="name">Its name.</param>
@@ -36,10 +36,10 @@ internal sealed class TableRouter(IStateMachine store)
 
     /// <summary>Whether this node has applied the drop of a table without a leader.</summary>
     /// <param name="created">The revision that created the table.</param>
-    public bool IsGone(long created) => Newest() is var known
-        && created <= known.Revision
-        && !known.ByRevision.ContainsKey(created)
-        && (known.Version > 0 || !IsDefined(created));
+    public bool IsGone(long created) => Newest() is var cache
+        && created <= cache.Revision
+        && !cache.ByRevision.ContainsKey(created)
+        && (cache.Version > 0 || !IsDefined(created));
 
     /// <summary>Whether this node or another one has applied the drop of the table that a revision created.</summary>
     public bool IsDropped(long created) => _droppedElsewhere.Contains(created) || IsGone(created);
@@ -49,7 +49,7 @@ internal sealed class TableRouter(IStateMachine store)
     /// another revision.
     /// </summary>
     /// <remarks>It also forgets the drops that this node has applied meanwhile.</remarks>
-    public void NoteDropped(long created) =>
+    public void RecordDropped(long created) =>
         ImmutableInterlocked.Update(ref _droppedElsewhere, all => all.Except(all.Where(IsGone)).Add(created));
 
     /// <summary>
@@ -64,8 +64,8 @@ internal sealed class TableRouter(IStateMachine store)
 
     private Known Newest()
     {
-        var known = Volatile.Read(ref _known);
-        return known.Version == store.DefinitionsVersion ? known : Read();
+        var cache = Volatile.Read(ref _cache);
+        return cache.Version == store.DefinitionsVersion ? cache : Read();
     }
 
     private Known Read()
@@ -76,7 +76,7 @@ internal sealed class TableRouter(IStateMachine store)
         if (version == 0)
         {
             // Version 0 means that there is no table without a leader, so skip reading the definitions.
-            return _known = new Known(0, rows.Position.Revision, _known.ByName, _known.ByRevision);
+            return _cache = new Known(0, rows.Position.Revision, _cache.ByName, _cache.ByRevision);
         }
 
         var tables = rows.Range(SystemTables.Tables, KeyRange.All, rows.Position.Revision)
@@ -84,17 +84,17 @@ internal sealed class TableRouter(IStateMachine store)
             .Select(TableOf)
             .Where(table => table.Definition.Leaderless is not null)
             .ToArray();
-        var known = new Known(
+        var cache = new Known(
             version,
             rows.Position.Revision,
             tables.ToFrozenDictionary(table => table.Name, StringComparer.Ordinal),
             tables.ToFrozenDictionary(table => table.Created));
-        Volatile.Write(ref _known, known);
-        return known;
+        Volatile.Write(ref _cache, cache);
+        return cache;
     }
 
     private Table TableOf(Row row) =>
-        _known.ByRevision.GetValueOrDefault(row.Created) is { } table && table.Revision == row.Revision
+        _cache.ByRevision.GetValueOrDefault(row.Created) is { } table && table.Revision == row.Revision
             ? table
             : Definitions.Read(Encoding.UTF8.GetString(row.Key.Span), row);
 
@@ -103,7 +103,7 @@ internal sealed class TableRouter(IStateMachine store)
     {
         public Table[] Placed { get; } = [.. ByName.Values.Where(table => table.Definition.Leaderless!.Partitions > 0)];
 
-        public Table[] OfVoters { get; } =
+        public Table[] FullyReplicated { get; } =
             [.. ByName.Values.Where(table => table.Definition.Leaderless!.Partitions == 0)];
     }
 }

@@ -14,7 +14,7 @@ namespace RaftCluster.Node.Core.Tables;
 /// </param>
 internal sealed record Column(string Name, ColumnType Type, bool Nullable, ColumnDefault? Default, byte[]? Earlier)
 {
-    public const int LongestName = 128;
+    public const int MaxNameLength = 128;
 
     /// <summary>The merge rule for concurrent writes. It applies only in tables whose columns are merged.</summary>
     public ColumnRule Merge { get; init; }
@@ -32,9 +32,9 @@ if (name.Length == 0)
 return "is empty";
 }
 
-if (Encoding.UTF8.GetByteCount(name) > LongestName)
+if (Encoding.UTF8.GetByteCount(name) > MaxNameLength)
 {
-return $"has more than {LongestName} bytes";
+return $"has more than {MaxNameLength} bytes";
 }
 
 if (name.Contains(':', StringComparison.Ordinal) || name.Any(char.IsControl))

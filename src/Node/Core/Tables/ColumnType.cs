@@ -33,7 +33,7 @@ internal static class ColumnTypes
     }
 
     /// <summary>Whether a value that starts with this token has the type. Null has no type.</summary>
-    public static bool Holds(this ColumnType type, JsonTokenType token) => (type, token) switch
+    public static bool Accepts(this ColumnType type, JsonTokenType token) => (type, token) switch
     {
         (_, JsonTokenType.Null) => false,
         (ColumnType.Any, _) => true,
@@ -46,7 +46,7 @@ internal static class ColumnTypes
     };
 
     /// <summary>Whether a value has the type. Null has no type.</summary>
-    public static bool Holds(this ColumnType type, in JsonElement value) => type.Holds(TokenOf(value.ValueKind));
+    public static bool Accepts(this ColumnType type, in JsonElement value) => type.Accepts(TokenOf(value.ValueKind));
 
     /// <summary>Names a value's type, for an error message.</summary>
     public static string Describe(in JsonElement value) => value.ValueKind switch

@@ -14,14 +14,14 @@ internal sealed record DefinitionNotes(ImmutableArray<string> Kept, ImmutableArr
     public static DefinitionNotes None { get; } = new([], []);
 
     /// <summary>Compares a request with its effect.</summary>
-    /// <param name="stated">The request.</param>
+    /// <param name="request">The request.</param>
     /// <param name="before">The current definition; null for a new table.</param>
     /// <param name="after">The definition that is stored.</param>
-    public static DefinitionNotes Of(StatedDefinition stated, TableDefinition? before, TableDefinition after)
+    public static DefinitionNotes Of(StatedDefinition request, TableDefinition? before, TableDefinition after)
     {
         var kept = ImmutableArray.CreateBuilder<string>();
-        var warnings = stated.Warnings.ToBuilder();
-        if (!stated.HasSites && !after.Sites.IsEmpty)
+        var warnings = request.Warnings.ToBuilder();
+        if (!request.HasSites && !after.Sites.IsEmpty)
         {
             kept.Add("sites");
             warnings.Add(
@@ -29,29 +29,29 @@ internal sealed record DefinitionNotes(ImmutableArray<string> Kept, ImmutableArr
                 + "all of them. To end that, state \"sites\":[]");
         }
 
-        if (!stated.HasSites && after.Sites.IsEmpty && before is { Sites.IsEmpty: false })
+        if (!request.HasSites && after.Sites.IsEmpty && before is { Sites.IsEmpty: false })
         {
             warnings.Add("the table is no longer shared: a definition with If-Match is complete, and has no sites");
         }
 
-        if (stated.Definition.Leaderless is not { } wanted || after.Leaderless is not { } stored)
+        if (request.Definition.Leaderless is not { } requested || after.Leaderless is not { } stored)
         {
             return new DefinitionNotes(kept.ToImmutable(), warnings.ToImmutable());
         }
 
-        if (stored.Partitions > 0 && wanted.N != stored.N)
+        if (stored.Partitions > 0 && requested.N != stored.N)
         {
             kept.Add("leaderless.n");
         }
 
-        if (before is null && wanted.N > 0 && stored.Partitions == 0)
+        if (before is null && requested.N > 0 && stored.Partitions == 0)
         {
             warnings.Add(
                 "n is the number of voters, so every voter has all rows and other members have none. To place a table "
                 + "on any members, state partitions too");
         }
 
-        if (!stated.HasTtl && before?.Leaderless?.TtlMs > 0)
+        if (!request.HasTtl && before?.Leaderless?.TtlMs > 0)
         {
             warnings.Add("the definition has no ttl, so the table's default ttl is removed, and new rows never expire");
         }

@@ -39,7 +39,7 @@ internal static class DefinitionReader
         if (reader.Has("history"))
         {
             const string Detail = "can't be specified for one table: a node's --keep-history is for all";
-            reader.Fail("history", new Fault("history", Detail, FaultKind.NotSupported));
+            reader.Fail("history", new Fault("history", Detail, ValidationErrorKind.NotSupported));
         }
 
         if (reader.Text("name") is { } stated && stated != table)
@@ -51,8 +51,8 @@ internal static class DefinitionReader
         var columns = reader.Parse<ImmutableArray<Column>>("columns", ReadColumns, default);
         definition = new TableDefinition(columns, reader.Parse("key", ReadKey, TableKey.Given))
         {
-            MaxRows = reader.Parse<long?>("maxRows", ReadMost, null),
-            MaxBytes = reader.Parse<long?>("maxBytes", ReadMost, null),
+            MaxRows = reader.Parse<long?>("maxRows", ReadLimit, null),
+            MaxBytes = reader.Parse<long?>("maxBytes", ReadLimit, null),
             Leaderless = reader.Parse<LeaderlessSettings?>("leaderless", LeaderlessDefinition.Read, null),
             Sites = reader.Parse<ImmutableArray<string>>("sites", SitesDefinition.Read, []),
             Conflicts = conflicts ?? ConflictRule.Newest,
@@ -82,24 +82,24 @@ internal static class DefinitionReader
             return new Fault("", "is an array: [{\"name\":\"age\",\"type\":\"number\"}]");
         }
 
-        if (json.GetArrayLength() > TableDefinition.MostColumns)
+        if (json.GetArrayLength() > TableDefinition.MaxColumns)
         {
-            return new Fault("", $"has more than {TableDefinition.MostColumns} columns");
+            return new Fault("", $"has more than {TableDefinition.MaxColumns} columns");
         }
 
         var read = ImmutableArray.CreateBuilder<Column>(json.GetArrayLength());
         var names = new HashSet<string>(StringComparer.Ordinal);
         foreach (var item in json.EnumerateArray())
         {
-            var place = Places.Item("", read.Count);
-            if (ReadColumn(item, out var column) is { } fault)
+            var path = JsonPaths.Item("", read.Count);
+            if (ReadColumn(item, out var column) is { } error)
             {
-                return fault.In(place);
+                return error.In(path);
             }
 
             if (!names.Add(column.Name))
             {
-                return new Fault(Places.Member(place, "name"), $"'{column.Name}' is the name of two columns");
+                return new Fault(JsonPaths.Member(path, "name"), $"'{column.Name}' is the name of two columns");
             }
 
             read.Add(column);
@@ -114,8 +114,8 @@ internal static class DefinitionReader
         var reader = new ObjectReader(json, inTextOrder: true);
         var name = reader.Parse<string?>("name", ReadName, null);
         var type = reader.Parse<ColumnType?>("type", ReadType, null);
-        var nullable = reader.Switch("nullable");
-        var settled = reader.Take("default") is { } value ? ReadDefault(value) : null;
+        var nullable = reader.Flag("nullable");
+        var defaultValue = reader.Optional("default") is { } value ? ReadDefault(value) : null;
         var merge = reader.Parse("merge", MergeDefinition.Read, ColumnRule.Newest);
         reader.End();
         if (name is null || type is null)
@@ -123,7 +123,7 @@ internal static class DefinitionReader
             reader.Fail(new Fault(name is null ? "name" : "type", "is missing"));
         }
 
-        column = new Column(name ?? "", type ?? ColumnType.Any, nullable, settled, null) { Merge = merge };
+        column = new Column(name ?? "", type ?? ColumnType.Any, nullable, defaultValue, null) { Merge = merge };
         return reader.Fault ?? MergeDefinition.Check(column) ?? CheckDefault(column);
     }
 
@@ -136,7 +136,7 @@ internal static class DefinitionReader
             case ColumnDefault.Constant constant:
                 using (var value = JsonDocument.Parse(constant.Json, StrictJson.Options))
                 {
-                    return column.Type.Holds(value.RootElement)
+                    return column.Type.Accepts(value.RootElement)
                         ? null
                         : new Fault("default", $"is {ColumnTypes.Describe(value.RootElement)}, but the column is of type {column.Type.Name()}");
                 }
@@ -168,10 +168,10 @@ internal static class DefinitionReader
             : new Fault("", $"is one of {string.Join(", ", ColumnTypes.Names)}{NearestName.Hint(text ?? "", ColumnTypes.Names)}");
     }
 
-    private static Fault? ReadMost(JsonElement json, out long? most)
+    private static Fault? ReadLimit(JsonElement json, out long? limit)
     {
-        most = WholeNumber.Of(json);
-        return json.ValueKind == JsonValueKind.Null || most >= 0 ? null : new Fault("", "is an integer from 0, or null for no limit");
+        limit = WholeNumber.Of(json);
+        return json.ValueKind == JsonValueKind.Null || limit >= 0 ? null : new Fault("", "is an integer from 0, or null for no limit");
     }
 
     private static Fault? ReadKey(JsonElement json, out TableKey key)

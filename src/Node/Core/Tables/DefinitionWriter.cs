@@ -114,7 +114,7 @@ internal static class DefinitionWriter
         // A definition that a caller has read must be accepted for a new table too.
         var isRejected = form is Form.Shown or Form.Listed
             && value.RootElement.ValueKind == JsonValueKind.String
-            && DefaultSlips.IsRejected(value.RootElement.GetString()!);
+            && DefaultMistakes.IsRejected(value.RootElement.GetString()!);
         if (isPlain && !isRejected)
         {
             value.RootElement.WriteTo(json);

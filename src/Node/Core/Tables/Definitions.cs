@@ -13,7 +13,7 @@ namespace RaftCluster.Node.Core.Tables;
 internal sealed class Definitions
 {
     /// <summary>The bytes charged for a table in addition to its name and its stored definition.</summary>
-    public const int BytesBesideText = 256;
+    public const int OverheadBytes = 256;
 
     private static readonly FrozenDictionary<string, Table> _builtIn = new[]
     {
@@ -21,23 +21,23 @@ internal sealed class Definitions
         Table.BuiltIn(SystemTables.Tokens), Table.BuiltIn(SystemTables.Devices),
     }.ToFrozenDictionary(table => table.Name, StringComparer.Ordinal);
 
-    private readonly ConcurrentDictionary<string, Table> _read = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, Table> _cache = new(StringComparer.Ordinal);
     private readonly Lock _gate = new();
-    private long _kept;
-    private long _live;
+    private long _cachedBytes;
+    private long _liveBytes;
 
     /// <summary>The budget of all definitions. In memory, columns take several times their text.</summary>
-    public long Most { get; set; } = MemoryPlan.OfProcess.Definitions;
+    public long MaxBytes { get; set; } = MemoryPlan.OfProcess.Definitions;
 
     /// <summary>The part of the budget that the existing tables use.</summary>
     public static long BytesIn(IRowReader rows)
     {
         var size = rows.SizeOf(SystemTables.Tables);
-        return size.Bytes + (size.Rows * BytesBesideText);
+        return size.Bytes + (size.Rows * OverheadBytes);
     }
 
     /// <summary>The part of the budget that one table uses, given the length of its stored definition.</summary>
-    public static long BytesOf(string name, int length) => name.Length + length + BytesBesideText;
+    public static long BytesOf(string name, int length) => name.Length + length + OverheadBytes;
 
     /// <summary>Parses a row of <see cref="SystemTables.Tables"/>, without caching it.</summary>
     public static Table Read(string name, Row row) =>
@@ -59,7 +59,7 @@ internal sealed class Definitions
 
     /// <summary>Finds a table with its complete definition, including the quota of <c>kv</c>.</summary>
     /// <inheritdoc cref="Find"/>
-    public Table? FindWhole(IRowReader rows, string name, long revision) =>
+    public Table? FindWithQuota(IRowReader rows, string name, long revision) =>
         FindDefined(rows, name, revision) ?? _builtIn.GetValueOrDefault(name);
 
     /// <summary>All tables that were defined as of a revision.</summary>
@@ -73,7 +73,7 @@ internal sealed class Definitions
     /// <param name="rows">The row's view, used to check whether the existing tables need more than the budget.</param>
     public Table Of(string name, Row row, IRowReader? rows = null)
     {
-        if (_read.TryGetValue(name, out var read) && read.Revision == row.Revision)
+        if (_cache.TryGetValue(name, out var read) && read.Revision == row.Revision)
         {
             return read;
         }
@@ -81,17 +81,17 @@ internal sealed class Definitions
         var table = Read(name, row);
         lock (_gate)
         {
-            _kept += table.Bytes - (_read.GetValueOrDefault(name)?.Bytes ?? 0);
-            _live = rows is not null && _kept > Most ? BytesIn(rows) : _live;
+            _cachedBytes += table.Bytes - (_cache.GetValueOrDefault(name)?.Bytes ?? 0);
+            _liveBytes = rows is not null && _cachedBytes > MaxBytes ? BytesIn(rows) : _liveBytes;
             // The cache is not notified when a table is dropped. It clears itself when it holds much more than the live
             // tables need.
-            if (_kept > Math.Max(Most, _live) + (Most / 4))
+            if (_cachedBytes > Math.Max(MaxBytes, _liveBytes) + (MaxBytes / 4))
             {
-                _read.Clear();
-                _kept = table.Bytes;
+                _cache.Clear();
+                _cachedBytes = table.Bytes;
             }
 
-            return _read[name] = table;
+            return _cache[name] = table;
         }
     }
 

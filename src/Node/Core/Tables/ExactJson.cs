@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Core.Tables;
 internal static class ExactJson
 {
     /// <summary>All integers up to this one are exact in a double.</summary>
-    private const long LongestExact = 1L << 53;
+    private const long MaxExactInteger = 1L << 53;
 
     /// <summary>
     /// Writes a row's key as text in <c>key</c>, which programs expect. If it is not UTF-8, also writes it as base64 in
@@ -48,9 +48,9 @@ internal static class ExactJson
     }
 
     /// <summary>An id as text if readers may round it; otherwise null.</summary>
-    public static string? TextOf(long id) => id > LongestExact ? id.ToString(CultureInfo.InvariantCulture) : null;
+    public static string? TextOf(long id) => id > MaxExactInteger ? id.ToString(CultureInfo.InvariantCulture) : null;
 
     /// <summary>The members that <see cref="WriteId"/> writes, for JSON that is built as a string.</summary>
     public static string OfId(string name, long id) => string.Create(
-        CultureInfo.InvariantCulture, $"\"{name}\":{id}{(id > LongestExact ? $",\"{name}Text\":\"{id}\"" : "")}");
+        CultureInfo.InvariantCulture, $"\"{name}\":{id}{(id > MaxExactInteger ? $",\"{name}Text\":\"{id}\"" : "")}");
 }

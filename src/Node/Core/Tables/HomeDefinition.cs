@@ -25,27 +25,27 @@ internal sealed record TableHome(string Prefix, string Site, long Turn, string? 
 /// </summary>
 internal static class HomeDefinition
 {
-    private const int Most = 1000;
+    private const int MaxHomes = 1000;
     private const string AddForce = "add --force, or force=true over HTTP";
 
     /// <summary>Reads what a caller sent as <c>home</c>.</summary>
     public static Fault? Read(JsonElement json, out ImmutableArray<TableHome> homes)
     {
         homes = [];
-        if (json.ValueKind != JsonValueKind.Object || json.GetPropertyCount() is 0 or > Most)
+        if (json.ValueKind != JsonValueKind.Object || json.GetPropertyCount() is 0 or > MaxHomes)
         {
-            return new Fault("", $"is an object of up to {Most} beginnings of keys, each with its site: {{\"eu/\":\"eu\",\"\":\"us\"}}");
+            return new Fault("", $"is an object of up to {MaxHomes} beginnings of keys, each with its site: {{\"eu/\":\"eu\",\"\":\"us\"}}");
         }
 
         var read = ImmutableArray.CreateBuilder<TableHome>();
         foreach (var member in json.EnumerateObject())
         {
             var (site, turn, from) = member.Value.ValueKind == JsonValueKind.Object
-                ? (member.Value.TryGetProperty("site", out var name) ? name : default, NumberIn(member.Value), TextIn(member.Value, "from"))
+                ? (member.Value.TryGetProperty("site", out var name) ? name : default, TurnOf(member.Value), TextIn(member.Value, "from"))
                 : (member.Value, 1, null);
             if (site.ValueKind != JsonValueKind.String || !NodeName.IsValid(site.GetString()!))
             {
-                return new Fault(Places.Member("", member.Name), $"is not a valid site name: {NodeName.Form}");
+                return new Fault(JsonPaths.Member("", member.Name), $"is not a valid site name: {NodeName.Form}");
             }
 
             read.Add(new TableHome(member.Name, site.GetString()!, turn, from));
@@ -79,9 +79,9 @@ if (definition.Homes.All(static home => home.Prefix.Length > 0))
 return new Fault("home", "says nothing of all other keys: add \"\":\"SITE\"");
 }
 
-if (definition.Homes.FirstOrDefault(home => !definition.Sites.Contains(home.Site)) is { } stranger)
+if (definition.Homes.FirstOrDefault(home => !definition.Sites.Contains(home.Site)) is { } unknownSite)
 {
-return new Fault(Places.Member("home", stranger.Prefix), $"is none of the table's sites: {string.Join(", ", definition.Sites)}");
+return new Fault(JsonPaths.Member("home", unknownSite.Prefix), $"is none of the table's sites: {string.Join(", ", definition.Sites)}");
 }
 
 return null;
@@ -89,27 +89,27 @@ return null;
 
     /// <summary>Validates a requested change of the homes, and computes the homes to store.</summary>
     /// <param name="before">The current definition; null for a new table.</param>
-    /// <param name="wanted">The requested definition.</param>
-    /// <param name="own">This site.</param>
+    /// <param name="requested">The requested definition.</param>
+    /// <param name="localSite">This site.</param>
     /// <param name="isForced">Whether to take homes away from a lost site.</param>
     /// <param name="homes">The homes to store.</param>
     /// <returns>Why the change is not possible; null if it is.</returns>
-    public static Fault? Decide(TableDefinition? before, TableDefinition wanted, string? own, bool isForced, out ImmutableArray<TableHome> homes)
+    public static Fault? Decide(TableDefinition? before, TableDefinition requested, string? localSite, bool isForced, out ImmutableArray<TableHome> homes)
     {
-        homes = wanted.Homes;
-        if (wanted.Conflicts != ConflictRule.Home)
+        homes = requested.Homes;
+        if (requested.Conflicts != ConflictRule.Home)
         {
             return null;
         }
 
         var known = before?.Homes ?? [];
-        if (known.FirstOrDefault(home => wanted.Homes.All(other => other.Prefix != home.Prefix)) is { } lacking)
+        if (known.FirstOrDefault(home => requested.Homes.All(other => other.Prefix != home.Prefix)) is { } lacking)
         {
             return new Fault("home", $"can't lose '{lacking.Prefix}': say where its rows are written from now on");
         }
 
         var decided = ImmutableArray.CreateBuilder<TableHome>();
-        foreach (var home in wanted.Homes)
+        foreach (var home in requested.Homes)
         {
             var same = known.FirstOrDefault(other => other.Prefix == home.Prefix);
             if (same?.Site == home.Site)
@@ -119,25 +119,25 @@ return null;
             }
 
             // If the table had no homes before, its existing rows belong to this site.
-            var holder = known.IsEmpty ? own : SiteOf(known, Encoding.UTF8.GetBytes(home.Prefix));
-            if (holder == own && before is { Sharing.IsHeld: true } && !isForced)
+            var currentSite = known.IsEmpty ? localSite : SiteOf(known, Encoding.UTF8.GetBytes(home.Prefix));
+            if (currentSite == localSite && before is { Sharing.IsHeld: true } && !isForced)
             {
                 return new Fault(
-                    Places.Member("home", home.Prefix),
+                    JsonPaths.Member("home", home.Prefix),
                     "can't move until this site has synchronized with all others. If they can't be reached, " + AddForce);
             }
 
-            if (holder != own && !isForced)
+            if (currentSite != localSite && !isForced)
             {
                 return new Fault(
-                    Places.Member("home", home.Prefix),
-                    $"is written at {holder}, which alone can give it away: change it there. If that site is lost "
+                    JsonPaths.Member("home", home.Prefix),
+                    $"is written at {currentSite}, which alone can give it away: change it there. If that site is lost "
                     + $"for good, {AddForce}");
             }
 
             var turn = (same?.Turn ?? 1) + 1;
-            var isHandedOver = holder == own && before is not null && home.Site != own;
-            decided.Add(new TableHome(home.Prefix, home.Site, turn, isHandedOver ? own : null));
+            var isHandedOver = currentSite == localSite && before is not null && home.Site != localSite;
+            decided.Add(new TableHome(home.Prefix, home.Site, turn, isHandedOver ? localSite : null));
         }
 
         homes = decided.ToImmutable();
@@ -147,13 +147,13 @@ return null;
     /// <summary>Merges the homes that another site reports into the local ones.</summary>
     /// <param name="mine">The local homes.</param>
     /// <param name="theirs">The other site's homes.</param>
-    /// <param name="own">This site.</param>
-    /// <param name="teller">The other site. Everything that it had written before this report has arrived here.</param>
+    /// <param name="localSite">This site.</param>
+    /// <param name="reportingSite">The other site. Everything that it had written before this report has arrived here.</param>
     /// <param name="sites">
     /// The table's sites. No more writes arrive from a previous home that is not among them.
     /// </param>
     public static ImmutableArray<TableHome> Merge(
-        ImmutableArray<TableHome> mine, ImmutableArray<TableHome> theirs, string own, string teller,
+        ImmutableArray<TableHome> mine, ImmutableArray<TableHome> theirs, string localSite, string reportingSite,
         IEnumerable<string>? sites = null)
     {
         var merged = mine.ToDictionary(static home => home.Prefix, StringComparer.Ordinal);
@@ -163,7 +163,7 @@ return null;
                 || home.Turn > known.Turn
                 || (home.Turn == known.Turn && string.CompareOrdinal(home.Site, known.Site) > 0);
             // Writing before all of the previous home's writes have arrived would cause conflicts.
-            var mayTake = home.Site != own || home.From is null || home.From == teller
+            var mayTake = home.Site != localSite || home.From is null || home.From == reportingSite
                 || sites?.Contains(home.From) == false;
             if (isLater && mayTake)
             {
@@ -178,8 +178,8 @@ return null;
     /// The initial homes of a site that has just learned of a table. A home that is being handed to it stays with the
     /// previous site for now.
     /// </summary>
-    public static ImmutableArray<TableHome> Begin(ImmutableArray<TableHome> theirs, string own) =>
-        [.. theirs.Select(home => home.Site == own && home.From is { } from ? new TableHome(home.Prefix, from, home.Turn - 1, null) : home)];
+    public static ImmutableArray<TableHome> InitialHomes(ImmutableArray<TableHome> theirs, string localSite) =>
+        [.. theirs.Select(home => home.Site == localSite && home.From is { } from ? new TableHome(home.Prefix, from, home.Turn - 1, null) : home)];
 
     /// <summary>The site that writes a key.</summary>
     public static string? SiteOf(ImmutableArray<TableHome> homes, ReadOnlySpan<byte> key)
@@ -199,8 +199,8 @@ return null;
     /// <summary>Writes the member; nothing for a table without homes.</summary>
     /// <param name="json">The output.</param>
     /// <param name="definition">The definition.</param>
-    /// <param name="whole">Whether to include the turn and the previous site, for storage and for other sites.</param>
-    public static void Write(Utf8JsonWriter json, TableDefinition definition, bool whole)
+    /// <param name="withDetails">Whether to include the turn and the previous site, for storage and for other sites.</param>
+    public static void Write(Utf8JsonWriter json, TableDefinition definition, bool withDetails)
     {
         if (definition.Homes.IsEmpty)
         {
@@ -210,7 +210,7 @@ return null;
         json.WriteStartObject("home");
         foreach (var home in definition.Homes)
         {
-            if (!whole)
+            if (!withDetails)
             {
                 json.WriteString(home.Prefix, home.Site);
                 continue;
@@ -234,7 +234,7 @@ return null;
     public static ImmutableArray<TableHome> Stored(JsonElement definition) =>
         definition.TryGetProperty("home", out var home) && Read(home, out var homes) is null ? homes : [];
 
-    private static long NumberIn(JsonElement home) =>
+    private static long TurnOf(JsonElement home) =>
         home.TryGetProperty("turn", out var turn) && turn.ValueKind == JsonValueKind.Number && turn.TryGetInt64(out var number) && number > 0 ? number : 1;
 
     private static string? TextIn(JsonElement home, string name) =>

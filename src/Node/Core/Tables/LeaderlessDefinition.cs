@@ -15,14 +15,14 @@ namespace RaftCluster.Node.Core.Tables;
 internal static class LeaderlessDefinition
 {
     /// <summary>Reads what a caller sent as <c>leaderless</c>.</summary>
-    public static Fault? Read(JsonElement json, out LeaderlessSettings? terms)
+    public static Fault? Read(JsonElement json, out LeaderlessSettings? settings)
     {
         var reader = new ObjectReader(json, inTextOrder: true);
         var n = reader.Parse<int?>("n", PlacedDefinition.ReadCopies, null);
         var partitions = reader.Parse("partitions", PlacedDefinition.ReadPartitions, 0);
         var w = reader.Parse<int?>("w", ReadQuorum, null);
         var r = reader.Parse<int?>("r", ReadQuorum, null);
-        terms = new LeaderlessSettings(w, r, reader.Switch("sloppy"), n)
+        settings = new LeaderlessSettings(w, r, reader.Flag("sloppy"), n)
         {
             TtlMs = reader.Parse("ttl", ReadTtl, 0L),
             Partitions = partitions,
@@ -87,16 +87,16 @@ return null;
     /// Rejects a change that adds or removes <c>leaderless</c>, or that changes a conflict rule on which the stored
     /// rows depend.
     /// </summary>
-    public static Fault? CheckChange(TableDefinition before, TableDefinition wanted) 
+    public static Fault? CheckChange(TableDefinition before, TableDefinition requested) 
 {
-if (before.Leaderless is null != wanted.Leaderless is null)
+if (before.Leaderless is null != requested.Leaderless is null)
 {
 return new Fault("leaderless", before.Leaderless is null
                 ? "can't be added to a table whose rows the leader writes: make a new table"
                 : "can't be removed from a table: make a new one");
 }
 
-if (before.Conflicts != wanted.Conflicts && !((before.Sites.IsEmpty || wanted.Sites.IsEmpty) && before.Leaderless is null))
+if (before.Conflicts != requested.Conflicts && !((before.Sites.IsEmpty || requested.Sites.IsEmpty) && before.Leaderless is null))
 {
 return new Fault("conflicts", $"can't change: it is {before.Conflicts.Name()}, and the rows are kept by that");
 }
@@ -112,7 +112,7 @@ return null;
     /// </param>
     public static void Write(Utf8JsonWriter json, TableDefinition definition, bool numbersOnly)
     {
-        if (definition.Leaderless is not { } terms)
+        if (definition.Leaderless is not { } settings)
         {
             if (!definition.Sites.IsEmpty || definition.Conflicts == ConflictRule.Merge)
             {
@@ -123,22 +123,22 @@ return null;
         }
 
         json.WriteStartObject("leaderless");
-        if (terms is { Partitions: > 0, N: { } n })
+        if (settings is { Partitions: > 0, N: { } n })
         {
             json.WriteNumber("n", n);
-            json.WriteNumber("partitions", terms.Partitions);
+            json.WriteNumber("partitions", settings.Partitions);
         }
 
-        WriteQuorum(json, "w", terms.W, numbersOnly);
-        WriteQuorum(json, "r", terms.R, numbersOnly);
-        if (terms.Sloppy)
+        WriteQuorum(json, "w", settings.W, numbersOnly);
+        WriteQuorum(json, "r", settings.R, numbersOnly);
+        if (settings.Sloppy)
         {
             json.WriteBoolean("sloppy", true);
         }
 
-        if (terms.TtlMs > 0)
+        if (settings.TtlMs > 0)
         {
-            json.WriteString("ttl", Duration.Format(TimeSpan.FromMilliseconds(terms.TtlMs)));
+            json.WriteString("ttl", Duration.Format(TimeSpan.FromMilliseconds(settings.TtlMs)));
         }
 
         json.WriteEndObject();
@@ -154,24 +154,24 @@ return null;
             _ = ConflictRules.TryParse(rule.GetString(), out conflicts);
         }
 
-        if (!definition.TryGetProperty("leaderless", out var terms))
+        if (!definition.TryGetProperty("leaderless", out var settings))
         {
             return null;
         }
 
         return new LeaderlessSettings(
-            terms.TryGetProperty("w", out var w) ? StoredQuorum(w) : null,
-            terms.TryGetProperty("r", out var r) ? StoredQuorum(r) : null,
-            terms.TryGetProperty("sloppy", out _),
-            terms.TryGetProperty("n", out var n) ? n.GetInt32() : null)
+            settings.TryGetProperty("w", out var w) ? StoredQuorum(w) : null,
+            settings.TryGetProperty("r", out var r) ? StoredQuorum(r) : null,
+            settings.TryGetProperty("sloppy", out _),
+            settings.TryGetProperty("n", out var n) ? n.GetInt32() : null)
         {
-            Partitions = terms.TryGetProperty("partitions", out var partitions) ? partitions.GetInt32() : 0,
-            TtlMs = terms.TryGetProperty("ttl", out var ttl) ? RowTtl.Read(ttl.GetString()!) ?? 0 : 0,
+            Partitions = settings.TryGetProperty("partitions", out var partitions) ? partitions.GetInt32() : 0,
+            TtlMs = settings.TryGetProperty("ttl", out var ttl) ? RowTtl.Read(ttl.GetString()!) ?? 0 : 0,
         };
     }
 
     /// <summary>The oldest entry format whose readers understand all of these settings.</summary>
-    public static byte FormatOf(LeaderlessSettings? terms) => terms switch
+    public static byte FormatOf(LeaderlessSettings? settings) => settings switch
     {
         { Partitions: > 0 } => EntryFormats.OfPlacement,
         { TtlMs: > 0 } => EntryFormats.OfDefaultTtl,

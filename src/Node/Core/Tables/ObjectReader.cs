@@ -19,7 +19,7 @@ internal sealed class ObjectReader
     private readonly JsonElement _json;
     private readonly List<string> _known = [];
     private readonly bool _inTextOrder;
-    private int _taken;
+    private int _readCount;
     private int _faultPosition;
 
     /// <summary>Starts reading an object, which was already checked to be strict JSON.</summary>
@@ -69,7 +69,7 @@ internal sealed class ObjectReader
     /// <summary>Reads a member with a parser; returns <paramref name="absent"/> when there is none.</summary>
     public T Parse<T>(string name, ValueParser<T> parse, T absent)
     {
-        if (Take(name) is not { } json)
+        if (Optional(name) is not { } json)
         {
             return absent;
         }
@@ -83,23 +83,23 @@ internal sealed class ObjectReader
     }
 
     /// <summary>Reads a value of any kind; null when the member is missing.</summary>
-    public JsonElement? Take(string name)
+    public JsonElement? Optional(string name)
     {
-        var isThere = Find(name, out var value);
+        var isPresent = Find(name, out var value);
         _known.Add(name);
-        if (!isThere)
+        if (!isPresent)
         {
             return null;
         }
 
-        _taken++;
+        _readCount++;
         return value;
     }
 
     /// <summary>Reads a required value of any kind.</summary>
     public JsonElement Required(string name)
     {
-        var value = Take(name);
+        var value = Optional(name);
         if (value is null)
         {
             Fail(name, "is missing");
@@ -109,12 +109,12 @@ internal sealed class ObjectReader
     }
 
     /// <summary>Reads a string; null when the member is missing.</summary>
-    public string? Text(string name) => TakeText(name)?.GetString();
+    public string? Text(string name) => OptionalString(name)?.GetString();
 
     /// <summary>Reads a string as UTF-8; null when the member is missing.</summary>
     public byte[]? Utf8(string name)
     {
-        if (TakeText(name) is not { } value)
+        if (OptionalString(name) is not { } value)
         {
             return null;
         }
@@ -125,9 +125,9 @@ internal sealed class ObjectReader
     }
 
     /// <summary>Reads a Boolean; false when the member is missing.</summary>
-    public bool Switch(string name)
+    public bool Flag(string name)
     {
-        if (Take(name) is not { } value)
+        if (Optional(name) is not { } value)
         {
             return false;
         }
@@ -141,26 +141,26 @@ internal sealed class ObjectReader
     }
 
     /// <summary>Reads an integer within bounds; null when the member is missing.</summary>
-    public long? Whole(string name, long least, long most)
+    public long? Integer(string name, long min, long max)
     {
-        if (Take(name) is not { } value)
+        if (Optional(name) is not { } value)
         {
             return null;
         }
 
-        if (WholeNumber.Of(value) is { } number && number >= least && number <= most)
+        if (WholeNumber.Of(value) is { } number && number >= min && number <= max)
         {
             return number;
         }
 
-        Fail(name, string.Create(CultureInfo.InvariantCulture, $"is not an integer from {least} to {most}"));
+        Fail(name, string.Create(CultureInfo.InvariantCulture, $"is not an integer from {min} to {max}"));
         return null;
     }
 
     /// <summary>Reads bytes as base64; null when the member is missing.</summary>
     public byte[]? Base64(string name)
     {
-        if (TakeText(name) is not { } value)
+        if (OptionalString(name) is not { } value)
         {
             return null;
         }
@@ -180,7 +180,7 @@ internal sealed class ObjectReader
     /// <summary>Rejects what nobody took.</summary>
     public void End()
     {
-        if (_json.ValueKind != JsonValueKind.Object || _json.GetPropertyCount() == _taken)
+        if (_json.ValueKind != JsonValueKind.Object || _json.GetPropertyCount() == _readCount)
         {
             return;
         }
@@ -188,7 +188,7 @@ internal sealed class ObjectReader
         var unseen = _known.ToHashSet();
         var name = _json.EnumerateObject().First(member => !unseen.Remove(member.Name)).Name;
         var detail = _known.Contains(name) ? "is specified twice" : $"is unknown here{NearestName.Hint(name, _known)}";
-        Fail(name, new Fault(Places.Member("", name), detail));
+        Fail(name, new Fault(JsonPaths.Member("", name), detail));
     }
 
     private bool Find(string name, out JsonElement value)
@@ -197,9 +197,9 @@ internal sealed class ObjectReader
         return _json.ValueKind == JsonValueKind.Object && !_known.Contains(name) && _json.TryGetProperty(name, out value);
     }
 
-    private JsonElement? TakeText(string name)
+    private JsonElement? OptionalString(string name)
     {
-        var value = Take(name);
+        var value = Optional(name);
         if (value is null or { ValueKind: JsonValueKind.String })
         {
             return value;

@@ -25,9 +25,9 @@ internal static class PatchInput
 
         foreach (var member in json.EnumerateObject())
         {
-            if (Check(definition, member) is { } fault)
+            if (Check(definition, member) is { } error)
             {
-                return fault;
+                return error;
             }
         }
 
@@ -37,22 +37,22 @@ internal static class PatchInput
 
     /// <summary>Validates a patch, and fills it into an operation that so far has only its table and key.</summary>
     /// <returns>As <see cref="Read"/>.</returns>
-    public static Fault? Bind(TableDefinition definition, JsonElement json, Moment moment, ref Operation.Patch patch)
+    public static Fault? Bind(TableDefinition definition, JsonElement json, Moment defaults, ref Operation.Patch patch)
     {
-        if (Read(definition, json, out var value) is { } fault)
+        if (Read(definition, json, out var value) is { } error)
         {
-            return fault;
+            return error;
         }
 
         // A patch must not raise the state version, because that would prevent a downgrade to 0.2.0.
-        var missing = moment.StateVersion >= EntryFormats.OfPatchedDefaults ? MissingFor(definition, json) : [];
-        var isBounded = moment.StateVersion >= EntryFormats.OfBoundedPatches && SharedLimits.IsBounded(definition);
+        var missing = defaults.StateVersion >= EntryFormats.OfPatchedDefaults ? MissingFor(definition, json) : [];
+        var isBounded = defaults.StateVersion >= EntryFormats.OfBoundedPatches && SharedLimits.IsBounded(definition);
         patch = patch with
         {
             Value = value,
             KeepNulls = !definition.IsFree,
             Missing = missing,
-            MaxItems = isBounded ? SharedLimits.MostItems : 0,
+            MaxItems = isBounded ? SharedLimits.MaxItems : 0,
         };
         return null;
     }
@@ -84,7 +84,7 @@ internal static class PatchInput
             return null;
         }
 
-        var at = definition.PlaceOf(member.Name);
-        return at < 0 ? definition.Unknown(member.Name) : RowInput.Check(definition.Columns[at], member.Value);
+        var at = definition.IndexOf(member.Name);
+        return at < 0 ? definition.UnknownColumn(member.Name) : RowInput.Check(definition.Columns[at], member.Value);
     }
 }

@@ -15,10 +15,10 @@ internal readonly record struct ClusterSize(int Voters, int Members, bool MayPla
 internal static class PlacedDefinition
 {
     /// <summary>The greatest <c>n</c>.</summary>
-    public const int MostCopies = 15;
+    public const int MaxReplicas = 15;
 
-    private const int UsualPartitions = 256;
-    private const string Anew =
+    private const int DefaultPartitions = 256;
+    private const string RecreateAdvice =
         "make a new table, and copy the rows with 'raftctl row list OLD --json | raftctl import - --table NEW'";
 
     /// <summary>Reads <c>n</c>.</summary>
@@ -38,10 +38,10 @@ internal static class PlacedDefinition
     public static Fault? ReadPartitions(JsonElement json, out int partitions)
     {
         partitions = WholeNumber.IntOf(json) ?? 0;
-        return BitOperations.IsPow2(partitions) && partitions <= CopyKey.MostPartitions
+        return BitOperations.IsPow2(partitions) && partitions <= StorageKeys.MaxPartitions
             ? null
             : new Fault(
-                "", $"is a power of two from 1 to {CopyKey.MostPartitions}; without it there are {UsualPartitions}");
+                "", $"is a power of two from 1 to {StorageKeys.MaxPartitions}; without it there are {DefaultPartitions}");
     }
 
     /// <summary>
@@ -49,64 +49,64 @@ internal static class PlacedDefinition
     /// </summary>
     /// <param name="before">The table's current settings; null for a new table.</param>
     /// <param name="cluster">The cluster.</param>
-    /// <param name="wanted">The requested settings; on return, those to store.</param>
-    public static Fault? Decide(LeaderlessSettings? before, ClusterSize cluster, ref LeaderlessSettings wanted)
+    /// <param name="requested">The requested settings; on return, those to store.</param>
+    public static Fault? Decide(LeaderlessSettings? before, ClusterSize cluster, ref LeaderlessSettings requested)
     {
-        var isPlaced = before is null ? wanted.N > 0 && cluster.MayPlace : before.Partitions > 0;
-        if ((isPlaced ? CheckPlaced(before, cluster, wanted) : CheckOfVoters(before, cluster, wanted)) is { } fault)
+        var isPlaced = before is null ? requested.N > 0 && cluster.MayPlace : before.Partitions > 0;
+        if ((isPlaced ? CheckPlaced(before, cluster, requested) : CheckOfVoters(before, cluster, requested)) is { } error)
         {
-            return fault;
+            return error;
         }
 
-        var partitions = before?.Partitions ?? (wanted.Partitions > 0 ? wanted.Partitions : UsualPartitions);
-        wanted = isPlaced
-            ? wanted with { N = wanted.N ?? before!.N, Partitions = partitions }
-            : wanted with { N = null };
+        var partitions = before?.Partitions ?? (requested.Partitions > 0 ? requested.Partitions : DefaultPartitions);
+        requested = isPlaced
+            ? requested with { N = requested.N ?? before!.N, Partitions = partitions }
+            : requested with { N = null };
 
         // A table on all voters may keep the quorums that it had before the cluster shrank.
-        var (copies, what) = isPlaced ? (wanted.N!.Value, "which is n") : (cluster.Voters, "the number of voters");
-        if (wanted.W > copies && (isPlaced || wanted.W != before?.W))
+        var (copies, what) = isPlaced ? (requested.N!.Value, "which is n") : (cluster.Voters, "the number of voters");
+        if (requested.W > copies && (isPlaced || requested.W != before?.W))
         {
             return new Fault("leaderless.w", $"is at most {copies}, {what}");
         }
 
-        return wanted.R > copies && (isPlaced || wanted.R != before?.R)
+        return requested.R > copies && (isPlaced || requested.R != before?.R)
             ? new Fault("leaderless.r", $"is at most {copies}, {what}")
             : null;
     }
 
-    private static Fault? CheckPlaced(LeaderlessSettings? before, ClusterSize cluster, LeaderlessSettings wanted) =>
-        wanted switch
+    private static Fault? CheckPlaced(LeaderlessSettings? before, ClusterSize cluster, LeaderlessSettings requested) =>
+        requested switch
         {
             { N: LeaderlessSettings.All } =>
-                new Fault("leaderless.n", $"can't become all, since the table is placed: state a number, or {Anew}"),
-            { N: > MostCopies } when cluster.Members >= MostCopies => new Fault("leaderless.n", $"is at most {MostCopies}"),
+                new Fault("leaderless.n", $"can't become all, since the table is placed: state a number, or {RecreateAdvice}"),
+            { N: > MaxReplicas } when cluster.Members >= MaxReplicas => new Fault("leaderless.n", $"is at most {MaxReplicas}"),
             { N: { } n } when n > cluster.Members && n > (before?.N ?? 0) => new Fault(
                 "leaderless.n", $"is at most {cluster.Members}, the number of members with a weight: add members first"),
-            { Partitions: > 0 } when before is not null && wanted.Partitions != before.Partitions => new Fault(
-                "leaderless.partitions", $"can't change: it is {before.Partitions}. For another number, {Anew}"),
+            { Partitions: > 0 } when before is not null && requested.Partitions != before.Partitions => new Fault(
+                "leaderless.partitions", $"can't change: it is {before.Partitions}. For another number, {RecreateAdvice}"),
             _ => null,
         };
 
-    private static Fault? CheckOfVoters(LeaderlessSettings? before, ClusterSize cluster, LeaderlessSettings wanted)
+    private static Fault? CheckOfVoters(LeaderlessSettings? before, ClusterSize cluster, LeaderlessSettings requested)
     {
-        if (wanted.Partitions == 0 && (wanted.N is null or LeaderlessSettings.All || wanted.N == cluster.Voters))
+        if (requested.Partitions == 0 && (requested.N is null or LeaderlessSettings.All || requested.N == cluster.Voters))
         {
             return null;
         }
 
-        var place = wanted.Partitions > 0 ? "leaderless.partitions" : "leaderless.n";
+        var path = requested.Partitions > 0 ? "leaderless.partitions" : "leaderless.n";
         if (before is not null)
         {
             return new Fault(
-                place, $"can't place this table, of which each of the {cluster.Voters} voters has a replica: {Anew}");
+                path, $"can't place this table, of which each of the {cluster.Voters} voters has a replica: {RecreateAdvice}");
         }
 
-        return wanted.N > 0
+        return requested.N > 0
             ? new Fault(
-                place,
+                path,
                 $"needs state version 5 to place a table; until all members have that, n is {cluster.Voters}, the "
                 + $"number of voters")
-            : new Fault(place, "goes with a number as n: without one, every voter has all rows");
+            : new Fault(path, "goes with a number as n: without one, every voter has all rows");
     }
 }

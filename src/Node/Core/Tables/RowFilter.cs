@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Core.Tables;
 /// <summary>A set of column filters, all of which a row must pass.</summary>
 internal sealed class RowFilter
 {
-    private readonly List<(byte[] Column, Comparison Comparison, ReadOnlyMemory<byte> Operand, ReadOnlyMemory<byte> Text)> _terms = [];
+    private readonly List<(byte[] Column, Comparison Comparison, ReadOnlyMemory<byte> Operand, ReadOnlyMemory<byte> Text)> _filters = [];
 
     private static readonly byte[] _null = "null"u8.ToArray();
 
@@ -22,12 +22,12 @@ internal sealed class RowFilter
         filter = new RowFilter();
         foreach (var where in wheres)
         {
-            if (where.Bind(definition, out var operand, out var text) is { } fault)
+            if (where.Bind(definition, out var operand, out var text) is { } error)
             {
-                return fault;
+                return error;
             }
 
-            filter._terms.Add((Encoding.UTF8.GetBytes(where.Column), where.Comparison, operand, text));
+            filter._filters.Add((Encoding.UTF8.GetBytes(where.Column), where.Comparison, operand, text));
         }
 
         return null;
@@ -37,7 +37,7 @@ internal sealed class RowFilter
     /// <param name="row">The row's JSON object, as readers see it.</param>
     public bool Accepts(ReadOnlyMemory<byte> row)
     {
-        foreach (var (column, comparison, operand, text) in _terms)
+        foreach (var (column, comparison, operand, text) in _filters)
         {
             var member = Member(row, column);
             if (!JsonValues.Holds(member, comparison, text.IsEmpty || member.Span[0] != '"' ? operand : text))
@@ -56,11 +56,11 @@ internal sealed class RowFilter
         reader.Read();
         while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
         {
-            var isIt = reader.ValueTextEquals(name);
+            var isMatch = reader.ValueTextEquals(name);
             reader.Read();
             var start = (int)reader.TokenStartIndex;
             reader.Skip();
-            if (isIt)
+            if (isMatch)
             {
                 return row[start..(int)reader.BytesConsumed];
             }

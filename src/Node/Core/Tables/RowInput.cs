@@ -13,13 +13,13 @@ internal static class RowInput
     /// <summary>Reads a row.</summary>
     /// <param name="definition">The table's definition.</param>
     /// <param name="json">The caller's row, which is already known to be strict JSON.</param>
-    /// <param name="moment">The source of generated defaults.</param>
+    /// <param name="defaults">The source of generated defaults.</param>
     /// <param name="row">The row to store.</param>
     /// <returns>The validation error, with the column's name as its path; null if there is none.</returns>
-    public static Fault? Read(TableDefinition definition, JsonElement json, Moment moment, out byte[] row)
+    public static Fault? Read(TableDefinition definition, JsonElement json, Moment defaults, out byte[] row)
     {
         row = [];
-        if ((CheckObject(json) ?? SharedLimits.CheckRow(definition, json, SharedLimits.MostItems)) is { } wrong)
+        if ((CheckObject(json) ?? SharedLimits.CheckRow(definition, json, SharedLimits.MaxItems)) is { } wrong)
         {
             return wrong;
         }
@@ -30,24 +30,24 @@ internal static class RowInput
             return null;
         }
 
-        var stated = new JsonElement[definition.Columns.Length];
+        var specified = new JsonElement[definition.Columns.Length];
         foreach (var member in json.EnumerateObject())
         {
-            var at = definition.PlaceOf(member.Name);
+            var at = definition.IndexOf(member.Name);
             if (at < 0)
             {
-                return definition.Unknown(member.Name);
+                return definition.UnknownColumn(member.Name);
             }
 
-            if (Check(definition.Columns[at], member.Value) is { } fault)
+            if (Check(definition.Columns[at], member.Value) is { } error)
             {
-                return fault;
+                return error;
             }
 
-            stated[at] = member.Value;
+            specified[at] = member.Value;
         }
 
-        return Missing(definition, stated) ?? Write(definition, stated, moment, out row);
+        return FindMissingColumn(definition, specified) ?? Write(definition, specified, defaults, out row);
     }
 
     /// <summary>Checks that a row or a patch is a JSON object.</summary>
@@ -61,51 +61,51 @@ internal static class RowInput
         {
             return column.Nullable
                 ? null
-                : new Fault(Places.Member("", column.Name), "is null, but the column is not nullable");
+                : new Fault(JsonPaths.Member("", column.Name), "is null, but the column is not nullable");
         }
 
-        if (!column.Type.Holds(value))
+        if (!column.Type.Accepts(value))
         {
-            return new Fault(Places.Member("", column.Name),
+            return new Fault(JsonPaths.Member("", column.Name),
                 $"is {ColumnTypes.Describe(value)}, but the column is of type {column.Type.Name()}");
         }
 
-        return column.Merge != ColumnRule.Sum || SumParts.Takes(JsonMarshal.GetRawUtf8Value(value))
+        return column.Merge != ColumnRule.Sum || SumParts.IsWithinLimits(JsonMarshal.GetRawUtf8Value(value))
             ? null
             : new Fault(
-                Places.Member("", column.Name), "is a sum, and has more than 1,000 digits before or after the point");
+                JsonPaths.Member("", column.Name), "is a sum, and has more than 1,000 digits before or after the point");
     }
 
-    private static Fault? Missing(TableDefinition definition, JsonElement[] stated)
+    private static Fault? FindMissingColumn(TableDefinition definition, JsonElement[] specified)
     {
-        for (var at = 0; at < stated.Length; at++)
+        for (var at = 0; at < specified.Length; at++)
         {
             var column = definition.Columns[at];
-            if (stated[at].ValueKind == JsonValueKind.Undefined && column is { Nullable: false, Default: null })
+            if (specified[at].ValueKind == JsonValueKind.Undefined && column is { Nullable: false, Default: null })
             {
-                return new Fault(Places.Member("", column.Name), "is missing: the column is not nullable and has no default");
+                return new Fault(JsonPaths.Member("", column.Name), "is missing: the column is not nullable and has no default");
             }
         }
 
         return null;
     }
 
-    private static Fault? Write(TableDefinition definition, JsonElement[] stated, Moment moment, out byte[] row)
+    private static Fault? Write(TableDefinition definition, JsonElement[] specified, Moment defaults, out byte[] row)
     {
         row = JsonText.Write(json =>
         {
             json.WriteStartObject();
-            for (var at = 0; at < stated.Length; at++)
+            for (var at = 0; at < specified.Length; at++)
             {
                 var column = definition.Columns[at];
                 json.WritePropertyName(column.Utf8Name);
-                if (stated[at].ValueKind == JsonValueKind.Undefined)
+                if (specified[at].ValueKind == JsonValueKind.Undefined)
                 {
-                    WriteDefault(json, column, moment);
+                    WriteDefault(json, column, defaults);
                 }
                 else
                 {
-                    JsonText.WriteValue(json, stated[at]);
+                    JsonText.WriteValue(json, specified[at]);
                 }
             }
 
@@ -114,15 +114,15 @@ internal static class RowInput
         return null;
     }
 
-    private static void WriteDefault(Utf8JsonWriter json, Column column, Moment moment)
+    private static void WriteDefault(Utf8JsonWriter json, Column column, Moment defaults)
     {
         switch (column.Default)
         {
             case ColumnDefault.Now:
-                json.WriteStringValue(moment.Now);
+                json.WriteStringValue(defaults.Now);
                 break;
             case ColumnDefault.Uuid:
-                json.WriteStringValue(moment.NewUuid());
+                json.WriteStringValue(defaults.NewUuid());
                 break;
             case ColumnDefault.Constant constant:
                 json.WriteRawValue(constant.Json, skipInputValidation: true);

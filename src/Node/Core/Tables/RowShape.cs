@@ -13,8 +13,8 @@ internal sealed class RowShape(TableDefinition definition)
     /// <summary>The location of each column's value in the current row; the length is 0 if it is absent.</summary>
     private readonly (int Start, int Length)[] _values = new (int, int)[definition.IsFree ? 0 : definition.Columns.Length];
 
-    /// <inheritdoc cref="TableDefinition.MostAdded"/>
-    public long MostAdded => definition.MostAdded;
+    /// <inheritdoc cref="TableDefinition.MaxAddedBytes"/>
+    public long MaxAddedBytes => definition.MaxAddedBytes;
 
     /// <summary>Returns the row as readers see it.</summary>
     /// <param name="row">The stored row.</param>
@@ -22,11 +22,11 @@ internal sealed class RowShape(TableDefinition definition)
     /// The same bytes if nothing has to change, as for every row written under the current definition.
     /// </returns>
     public ReadOnlyMemory<byte> Apply(ReadOnlyMemory<byte> row) =>
-        definition.IsFree || Find(row.Span) ? row : Rewrite(row);
+        definition.IsFree || LocateColumns(row.Span) ? row : Rewrite(row);
 
     /// <summary>Finds the columns.</summary>
     /// <returns>Whether the row has all of them, in order, and nothing else.</returns>
-    private bool Find(ReadOnlySpan<byte> row)
+    private bool LocateColumns(ReadOnlySpan<byte> row)
     {
         Array.Clear(_values);
         var isSame = true;
@@ -37,14 +37,14 @@ internal sealed class RowShape(TableDefinition definition)
         {
             var at = next < _values.Length && reader.ValueTextEquals(definition.Columns[next].Utf8Name)
                 ? next
-                : definition.PlaceOf(reader.GetString()!);
+                : definition.IndexOf(reader.GetString()!);
             isSame &= at == next;
             next++;
             reader.Read();
             var token = reader.TokenType;
 var start = (int)reader.TokenStartIndex;
             reader.Skip();
-            if (at >= 0 && IsShown(definition.Columns[at], token))
+            if (at >= 0 && IsVisible(definition.Columns[at], token))
             {
                 _values[at] = (start, (int)reader.BytesConsumed - start);
             }
@@ -60,8 +60,8 @@ var start = (int)reader.TokenStartIndex;
     /// <summary>
     /// False for a value that a dropped column of the same name left, if it does not fit the new column.
     /// </summary>
-    private static bool IsShown(Column column, JsonTokenType token) =>
-        column.Type.Holds(token) || (token == JsonTokenType.Null && column.Nullable);
+    private static bool IsVisible(Column column, JsonTokenType token) =>
+        column.Type.Accepts(token) || (token == JsonTokenType.Null && column.Nullable);
 
     private byte[] Rewrite(ReadOnlyMemory<byte> row) => JsonText.Write(json =>
     {

@@ -17,15 +17,15 @@ internal static class SharedLimits
     /// The maximum number of columns, elements and members of a row: 64 for each MiB of the heap, as in tables without
     /// a leader.
     /// </summary>
-    public static long MostItems { get; } = MemoryPlan.OfProcess.MergedItems;
+    public static long MaxItems { get; } = MemoryPlan.OfProcess.MergedItems;
 
     /// <summary>Rejects a complete row that exceeds the limit.</summary>
-    public static Fault? CheckRow(TableDefinition definition, JsonElement row, long most) =>
-        IsBounded(definition) && MergedItems.Count(definition.Forms, row) > most ? TooMany(most) : null;
+    public static Fault? CheckRow(TableDefinition definition, JsonElement row, long maxItems) =>
+        IsBounded(definition) && MergedItems.Count(definition.Forms, row) > maxItems ? TooMany(maxItems) : null;
 
     /// <summary>Rejects patches that would grow one row beyond the limit.</summary>
     public static Fault? CheckPatches(
-        IRowReader rows, TableDefinition definition, IReadOnlyList<Operation.Patch> patches, long most)
+        IRowReader rows, TableDefinition definition, IReadOnlyList<Operation.Patch> patches, long maxItems)
     {
         if (!IsBounded(definition))
         {
@@ -33,12 +33,12 @@ internal static class SharedLimits
         }
 
         var value = rows.Get(patches[0].Table, patches[0].Key.Span, rows.Position.Revision)?.Value ?? "{}"u8.ToArray();
-        if (value.Length + patches.Sum(static patch => patch.Value.Length + patch.Missing.Length) <= most)
+        if (value.Length + patches.Sum(static patch => patch.Value.Length + patch.Missing.Length) <= maxItems)
         {
             return null;
         }
 
-        var allowed = Math.Max(most, Count(definition, value));
+        var allowed = Math.Max(maxItems, Count(definition, value));
         foreach (var patch in patches)
         {
             using var before = JsonDocument.Parse(value, StrictJson.Options);
@@ -46,7 +46,7 @@ internal static class SharedLimits
             value = MergePatch.Apply(before.RootElement, change.RootElement, patch.KeepNulls, patch.Missing);
             if (Count(definition, value) > allowed)
             {
-                return TooMany(most);
+                return TooMany(maxItems);
             }
         }
 
@@ -55,11 +55,11 @@ internal static class SharedLimits
 
     /// <summary>Checks the patches in a branch of a transaction. Patches of the same row count together.</summary>
     public static Fault? CheckBranch(
-        IRowReader rows, IReadOnlyDictionary<string, Table> tables, IEnumerable<Operation> branch, long most) => branch
+        IRowReader rows, IReadOnlyDictionary<string, Table> tables, IEnumerable<Operation> branch, long maxItems) => branch
         .OfType<Operation.Patch>()
         .GroupBy(static patch => (patch.Table, Convert.ToHexString(patch.Key.Span)))
-        .Select(ofRow => CheckPatches(rows, tables[ofRow.Key.Table].Definition, [.. ofRow], most))
-        .FirstOrDefault(static fault => fault is not null);
+        .Select(ofRow => CheckPatches(rows, tables[ofRow.Key.Table].Definition, [.. ofRow], maxItems))
+        .FirstOrDefault(static error => error is not null);
 
     /// <summary>The columns of a row or patch, and the elements and members of its sets and maps.</summary>
     public static long Count(TableDefinition definition, ReadOnlyMemory<byte> json) =>
@@ -69,5 +69,5 @@ internal static class SharedLimits
     public static bool IsBounded(TableDefinition definition) =>
         definition is { Conflicts: ConflictRule.Merge, Sites.IsEmpty: false };
 
-    private static Fault TooMany(long most) => new("", MergedItems.Excess(most), FaultKind.TooLong);
+    private static Fault TooMany(long maxItems) => new("", MergedItems.Excess(maxItems), ValidationErrorKind.TooLong);
 }

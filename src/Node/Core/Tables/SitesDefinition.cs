@@ -26,15 +26,15 @@ internal readonly record struct TableSharing(long Edition, long Since, ulong Bas
 /// </summary>
 internal static class SitesDefinition
 {
-    public const int Most = 8;
+    public const int MaxSites = 8;
 
     /// <summary>Reads what a caller sent as <c>sites</c>.</summary>
     public static Fault? Read(JsonElement json, out ImmutableArray<string> sites)
     {
         sites = [];
-        if (json.ValueKind != JsonValueKind.Array || json.GetArrayLength() is 1 or > Most)
+        if (json.ValueKind != JsonValueKind.Array || json.GetArrayLength() is 1 or > MaxSites)
         {
-            return new Fault("", $"is a list of 2 to {Most} names of sites: [\"eu\",\"us\"]; or [] to end the sharing");
+            return new Fault("", $"is a list of 2 to {MaxSites} names of sites: [\"eu\",\"us\"]; or [] to end the sharing");
         }
 
         var names = ImmutableArray.CreateBuilder<string>();
@@ -43,7 +43,7 @@ internal static class SitesDefinition
             var name = item.ValueKind == JsonValueKind.String ? item.GetString()! : "";
             if (!NodeName.IsValid(name) || names.Contains(name))
             {
-                return new Fault(Places.Item("", names.Count), names.Contains(name) ? "is there twice" : $"is not a valid site name: {NodeName.Form}");
+                return new Fault(JsonPaths.Item("", names.Count), names.Contains(name) ? "is there twice" : $"is not a valid site name: {NodeName.Form}");
             }
 
             names.Add(name);
@@ -79,8 +79,8 @@ return null;
         DefinitionWriter.Told(one with { Homes = other.Homes, Sites = other.Sites }).AsSpan().SequenceEqual(DefinitionWriter.Told(other));
 
     /// <summary>The definition after a site has left. With no other site left, the table is a plain one.</summary>
-    public static TableDefinition Without(TableDefinition definition, string site, string own) => definition.Sites.Remove(site) is { Length: > 1 } rest
-        ? definition with { Sites = rest, Sharing = definition.Sharing with { Edition = definition.Sharing.Edition + (rest[0] == own ? 1 : 0) } }
+    public static TableDefinition Without(TableDefinition definition, string site, string localSite) => definition.Sites.Remove(site) is { Length: > 1 } rest
+        ? definition with { Sites = rest, Sharing = definition.Sharing with { Edition = definition.Sharing.Edition + (rest[0] == localSite ? 1 : 0) } }
         : Unshared(definition);
 
     /// <summary>The definition of a table that is no longer shared.</summary>

@@ -15,23 +15,23 @@ internal sealed record StatedDefinition(
     /// <param name="table">The table's name.</param>
     /// <param name="json">The body, which is strict JSON already.</param>
     /// <param name="stored">The table's current definition; null for a new table.</param>
-    /// <param name="stated">What was read.</param>
+    /// <param name="requested">What was read.</param>
     /// <returns>The validation error; null if there is none.</returns>
-    public static Fault? Read(string table, JsonElement json, TableDefinition? stored, out StatedDefinition stated)
+    public static Fault? Read(string table, JsonElement json, TableDefinition? stored, out StatedDefinition requested)
     {
-        stated = new StatedDefinition(TableDefinition.Free, HasSites: false, HasTtl: false, []);
+        requested = new StatedDefinition(TableDefinition.Free, HasSites: false, HasTtl: false, []);
         if (DefinitionReader.Read(table, json, out var definition) is { } malformed)
         {
             return malformed;
         }
 
-        if (DefaultSlips.Find(json, stored, out var warnings) is { } slip)
+        if (DefaultMistakes.Find(json, stored, out var warnings) is { } mistake)
         {
-            return slip;
+            return mistake;
         }
 
         var hasTtl = json.TryGetProperty("leaderless", out var leaderless) && leaderless.TryGetProperty("ttl", out _);
-        stated = new StatedDefinition(definition, json.TryGetProperty("sites", out _), hasTtl, warnings);
+        requested = new StatedDefinition(definition, json.TryGetProperty("sites", out _), hasTtl, warnings);
         return null;
     }
 }

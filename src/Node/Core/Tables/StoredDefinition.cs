@@ -44,7 +44,7 @@ internal static class StoredDefinition
             column.GetProperty("name").GetString()!,
             type,
             column.GetProperty("nullable").GetBoolean(),
-            column.TryGetProperty("default", out var settled) ? DefinitionReader.ReadDefault(settled) : null,
+            column.TryGetProperty("default", out var defaultValue) ? DefinitionReader.ReadDefault(defaultValue) : null,
             column.TryGetProperty(Earlier, out var earlier) ? JsonText.Of(earlier) : null)
         {
             Merge = column.TryGetProperty("merge", out var merge) && ColumnRules.TryParse(merge.GetString(), out var rule) ? rule : ColumnRule.Newest,

@@ -20,7 +20,7 @@ internal static class StrictJson
     public const int MaximumDepth = 48;
 
     /// <summary>The maximum length of a number: that of the longest sum, with its sign and point.</summary>
-    public const int LongestNumber = 2002;
+    public const int MaxNumberLength = 2002;
 
     /// <summary>The maximum absolute value of an exponent.</summary>
     public const int LargestExponent = 400;
@@ -29,7 +29,7 @@ internal static class StrictJson
     /// The maximum number of values, names and brackets. A parsed document takes 12 bytes for each, in a buffer that
     /// doubles, and the pool keeps every size of that buffer for each thread.
     /// </summary>
-    private static readonly long _mostTokens = MemoryPlan.OfProcess.JsonTokens;
+    private static readonly long _maxTokens = MemoryPlan.OfProcess.JsonTokens;
 
     /// <summary>The parser options for requests: no comments, and no trailing commas.</summary>
     public static JsonDocumentOptions Options { get; } = new() { MaxDepth = MaximumDepth + 8 };
@@ -37,34 +37,34 @@ internal static class StrictJson
     /// <summary>Returns the first validation error.</summary>
     /// <param name="json">The text.</param>
     /// <returns>Null when there is none.</returns>
-    public static Fault? Check(ReadOnlySpan<byte> json) => Check(json, _mostTokens);
+    public static Fault? Check(ReadOnlySpan<byte> json) => Check(json, _maxTokens);
 
     /// <summary>Returns the first validation error, with a given limit on values, names and brackets.</summary>
-    public static Fault? Check(ReadOnlySpan<byte> json, long mostTokens)
+    public static Fault? Check(ReadOnlySpan<byte> json, long maxTokens)
     {
         if (!Utf8.IsValid(json))
         {
             return new Fault("", $"is not UTF-8 (byte {FirstInvalid(json)})");
         }
 
-        var walk = new Walk();
+        var tracker = new PathTracker();
         var reader = new Utf8JsonReader(json, new JsonReaderOptions { MaxDepth = MaximumDepth + 8 });
         try
         {
             for (var tokens = 1L; reader.Read(); tokens++)
             {
-                if (tokens > mostTokens)
+                if (tokens > maxTokens)
                 {
                     return new Fault(
                         "",
-                        $"has more than {mostTokens} values, names and brackets, which is the most with this node's "
+                        $"has more than {maxTokens} values, names and brackets, which is the most with this node's "
                         + "memory: send it in parts, or give the nodes more memory",
-                        FaultKind.TooLong);
+                        ValidationErrorKind.TooLong);
                 }
 
-                if (walk.See(ref reader) is { } fault)
+                if (tracker.Visit(ref reader) is { } error)
                 {
-                    return fault;
+                    return error;
                 }
             }
 
@@ -72,7 +72,7 @@ internal static class StrictJson
         }
         catch (JsonException malformed)
         {
-            return new Fault(walk.Place, string.Create(
+            return new Fault(tracker.Path, string.Create(
                 CultureInfo.InvariantCulture,
                 $"is not JSON: it breaks off or goes wrong at line {malformed.LineNumber + 1}, byte {malformed.BytePositionInLine + 1}"));
         }
@@ -90,35 +90,35 @@ internal static class StrictJson
     }
 
     /// <summary>Tracks the current path, and the member names seen in each enclosing object.</summary>
-    private sealed class Walk
+    private sealed class PathTracker
     {
         private readonly Stack<Level> _levels = new();
 
         /// <summary>The name sets of finished objects, for reuse.</summary>
         private readonly Stack<HashSet<string>> _spare = new();
 
-        public string Place
+        public string Path
         {
             get
             {
-                var place = "";
+                var path = "";
                 foreach (var level in _levels.Reverse())
                 {
-                    place = level.Names is null ? Places.Item(place, Math.Max(0, level.At))
-                        : level.Name is null ? place
-                        : Places.Member(place, level.Name);
+                    path = level.Names is null ? JsonPaths.Item(path, Math.Max(0, level.At))
+                        : level.Name is null ? path
+                        : JsonPaths.Member(path, level.Name);
                 }
 
-                return place;
+                return path;
             }
         }
 
-        public Fault? See(ref Utf8JsonReader reader)
+        public Fault? Visit(ref Utf8JsonReader reader)
         {
             switch (reader.TokenType)
             {
                 case JsonTokenType.PropertyName:
-                    return SeeName(ref reader);
+                    return VisitName(ref reader);
                 case JsonTokenType.StartObject:
                     return Begin(_spare.TryPop(out var names) ? names : new HashSet<string>(StringComparer.Ordinal));
                 case JsonTokenType.StartArray:
@@ -128,10 +128,10 @@ internal static class StrictJson
                     return null;
                 case JsonTokenType.String:
                     Count();
-                    return IsText(ref reader, out _) ? null : new Fault(Place, "has half of a surrogate pair, which is no text");
+                    return IsText(ref reader, out _) ? null : new Fault(Path, "has half of a surrogate pair, which is no text");
                 case JsonTokenType.Number:
                     Count();
-                    return CheckNumber(reader.ValueSpan) is { } wrong ? new Fault(Place, wrong) : null;
+                    return CheckNumber(reader.ValueSpan) is { } wrong ? new Fault(Path, wrong) : null;
                 default:
                     Count();
                     return null;
@@ -143,7 +143,7 @@ internal static class StrictJson
             Count();
             if (_levels.Count == MaximumDepth)
             {
-                return new Fault(Place, $"nests deeper than {MaximumDepth} objects and arrays");
+                return new Fault(Path, $"nests deeper than {MaximumDepth} objects and arrays");
             }
 
             _levels.Push(new Level(names));
@@ -159,16 +159,16 @@ internal static class StrictJson
             }
         }
 
-        private Fault? SeeName(ref Utf8JsonReader reader)
+        private Fault? VisitName(ref Utf8JsonReader reader)
         {
             var level = _levels.Peek();
             if (!IsText(ref reader, out var name))
             {
-                return new Fault(Place, "has a member whose name has half of a surrogate pair, which is no text");
+                return new Fault(Path, "has a member whose name has half of a surrogate pair, which is no text");
             }
 
             level.Name = name;
-            return level.Names!.Add(name) ? null : new Fault(Place, "is there twice");
+            return level.Names!.Add(name) ? null : new Fault(Path, "is there twice");
         }
 
         /// <summary>Counts an item, when the innermost level is an array.</summary>
@@ -202,9 +202,9 @@ internal static class StrictJson
 
     private static string? CheckNumber(ReadOnlySpan<byte> number)
     {
-        if (number.Length > LongestNumber)
+        if (number.Length > MaxNumberLength)
         {
-            return $"is a number of {number.Length} characters: at most {LongestNumber} are kept";
+            return $"is a number of {number.Length} characters: at most {MaxNumberLength} are kept";
         }
 
         var mark = number.IndexOfAny((byte)'e', (byte)'E');

@@ -61,9 +61,9 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
     public ConflictRule Conflicts { get; init; }
 
     /// <summary>The maximum number of columns.</summary>
-    public const int MostColumns = 1000;
+    public const int MaxColumns = 1000;
 
-    private readonly FrozenDictionary<string, int> _places = PlacesOf(Columns);
+    private readonly FrozenDictionary<string, int> _indexes = IndexesOf(Columns);
     private IReadOnlyDictionary<string, ColumnForm>? _forms;
     private Lengths? _lengths;
 
@@ -71,7 +71,7 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
     public ImmutableArray<Column> Columns
     {
         get;
-        init => (field, _places, _forms, _lengths) = (value, PlacesOf(value), null, null);
+        init => (field, _indexes, _forms, _lengths) = (value, IndexesOf(value), null, null);
     } = Columns;
 
     /// <summary>Any JSON object, under any key.</summary>
@@ -89,24 +89,24 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
     public long BytesOfDefaults => (_lengths ??= Measure()).OfDefaults;
 
     /// <summary>The maximum bytes that the defaults of added columns add to a row when it is read.</summary>
-    public long MostAdded => (_lengths ??= Measure()).OfAdded;
+    public long MaxAddedBytes => (_lengths ??= Measure()).OfAdded;
 
     /// <summary>The index of a column; negative if there is none of this name.</summary>
-    public int PlaceOf(string column) => _places.TryGetValue(column, out var at) ? at : -1;
+    public int IndexOf(string column) => _indexes.TryGetValue(column, out var at) ? at : -1;
 
     /// <summary>The JSON value that readers see in rows older than a column; empty for none.</summary>
-    public ReadOnlyMemory<byte> EarlierOf(string column) => PlaceOf(column) is >= 0 and var at ? Columns[at].Earlier : default;
+    public ReadOnlyMemory<byte> EarlierOf(string column) => IndexOf(column) is >= 0 and var at ? Columns[at].Earlier : default;
 
     /// <summary>Whether a row that has only this column is valid.</summary>
     public bool MayHaveOnly(string column) =>
         Columns.All(other => other.Name == column || (other.Nullable && other.Earlier is null));
 
     /// <summary>The error for a column that does not exist.</summary>
-    public Fault Unknown(string column) => new(
-        Places.Member("", column),
+    public Fault UnknownColumn(string column) => new(
+        JsonPaths.Member("", column),
         $"is no column of this table{Platform.Configuration.NearestName.Hint(column, Columns.Select(each => each.Name))}");
 
-    private static FrozenDictionary<string, int> PlacesOf(ImmutableArray<Column> columns) =>
+    private static FrozenDictionary<string, int> IndexesOf(ImmutableArray<Column> columns) =>
         (columns.IsDefault ? [] : columns)
         .Select((column, at) => KeyValuePair.Create(column.Name, at)).ToFrozenDictionary(StringComparer.Ordinal);
 

@@ -51,10 +51,10 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
         var type = ColumnType.Any;
         if (!definition.IsFree)
         {
-            var at = definition.PlaceOf(Column);
+            var at = definition.IndexOf(Column);
             if (at < 0)
             {
-                return definition.Unknown(Column);
+                return definition.UnknownColumn(Column);
             }
 
             type = definition.Columns[at].Type;
@@ -83,6 +83,6 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
     private static bool Fits(ColumnType type, byte[] json)
     {
         using var value = JsonDocument.Parse(json, StrictJson.Options);
-        return type.Holds(value.RootElement);
+        return type.Accepts(value.RootElement);
     }
 }

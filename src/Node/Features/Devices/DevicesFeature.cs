@@ -9,11 +9,11 @@ namespace RaftCluster.Node.Features.Devices;
 /// <summary>Devices: they upload the writes that they made offline, and each upload is applied once.</summary>
 internal sealed class DevicesFeature : IFeature
 {
-    private static readonly Route _uploads = new("/v1/uploads", Post(PostUpload.AnswerAsync, UploadSpec.Post))
-    { IsOfRows = true, ToWrite = Permissions.Write, Limit = EarlyRefusal.OfNone };
+    private static readonly Route _uploads = new("/v1/uploads", Post(PostUpload.RespondAsync, UploadSpec.Post))
+    { IsRowRequest = true, RightToWrite = Permissions.Write, CheckScope = EarlyRejection.NoCheck };
 
     private static readonly Route _device = new(
-        "/v1/devices/{device}", Delete(Audited.As("device.forget", ForgetDevice.AnswerAsync), UploadSpec.Forget));
+        "/v1/devices/{device}", Delete(Audited.As("device.forget", ForgetDevice.RespondAsync), UploadSpec.Forget));
 
     /// <inheritdoc/>
     public IReadOnlyList<Route> Routes => [_uploads, _device];
@@ -45,5 +45,5 @@ internal sealed class DevicesFeature : IFeature
 
     /// <inheritdoc/>
     public ValueTask? TryRespond(Call call, Result result) =>
-        result is Uploaded uploaded ? PostUpload.ShowAsync(call, uploaded) : null;
+        result is Uploaded uploaded ? PostUpload.WriteResponseAsync(call, uploaded) : null;
 }

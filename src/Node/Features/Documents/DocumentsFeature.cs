@@ -10,8 +10,8 @@ namespace RaftCluster.Node.Features.Documents;
 internal sealed class DocumentsFeature : IFeature, IWebSocketEndpoint
 {
     private static readonly Route _document = new(
-        "/v1/documents/{table}/{name}", Open(GetWithoutHead(OpenDocument.AnswerAsync, DocumentSpec.Open)))
-    { ToRead = Permissions.Read, Limit = EarlyRefusal.OfTable, IsEndless = true };
+        "/v1/documents/{table}/{name}", Open(GetWithoutHead(OpenDocument.RespondAsync, DocumentSpec.Open)))
+    { RightToRead = Permissions.Read, CheckScope = EarlyRejection.CheckTable, IsEndless = true };
 
     private Rooms _rooms = null!;
 
@@ -40,7 +40,7 @@ internal sealed class DocumentsFeature : IFeature, IWebSocketEndpoint
             return null;
         }
 
-        OpenDocument.Name(call);
+        OpenDocument.ParsePath(call);
         return _document;
     }
 
@@ -48,7 +48,7 @@ internal sealed class DocumentsFeature : IFeature, IWebSocketEndpoint
     public bool Recognize(Call call) => IsForDocument(call) && EditorSocket.Recognize(call.Http);
 
     /// <inheritdoc/>
-    public ValueTask RejectAsync(Call call, Problem problem) => EditorSocket.RefuseAsync(call, problem);
+    public ValueTask RejectAsync(Call call, Problem problem) => EditorSocket.RejectAsync(call, problem);
 
     /// <inheritdoc/>
     public void BeginStop() => BackgroundTasks.StartJob("closing of rooms", _rooms.StopAsync);

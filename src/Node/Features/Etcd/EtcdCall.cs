@@ -43,7 +43,7 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     /// <summary>
     /// The client's credentials, kept for forwarding to the leader and for checking them again later.
     /// </summary>
-    public Credentials Shown { get; init; }
+    public Credentials Credentials { get; init; }
 
     /// <summary>Whether another node forwarded it. Such a request is not forwarded again.</summary>
     public bool IsForwarded { get; init; }
@@ -67,19 +67,19 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     public Result? Result { get; private set; }
 
     /// <summary>The leader's status and response, if the request was forwarded.</summary>
-    public EtcdStatus? Relayed { get; private set; }
+    public EtcdStatus? LeaderStatus { get; private set; }
 
     /// <summary>Counts the memory of its response, until that is sent.</summary>
-    public ResponseMeter Budget => _budget ??= BudgetOfAnswer();
+    public ResponseMeter Budget => _budget ??= CreateResponseBudget();
 
     /// <summary>Whether its budget holds memory for its response.</summary>
-    public bool HasTakenRoom => _budget?.HasRoom == true;
+    public bool HasReservedResponse => _budget?.HasReservation == true;
 
     /// <inheritdoc/>
-    protected override TimeSpan Wait => deadline.Left;
+    protected override TimeSpan Wait => deadline.Remaining;
 
     /// <summary>Sets the method and the message to use if the request must be forwarded to the leader.</summary>
-    public EtcdCall Asking(LeaderMethod method, IMessage request)
+    public EtcdCall ForwardAs(LeaderMethod method, IMessage request)
     {
         Method = method;
 Request = request;
@@ -91,11 +91,11 @@ Request = request;
     /// <param name="outlivesClient">Whether it continues after the client has gone.</param>
     public async ValueTask<Reply> StepAsync(Func<EtcdCall, ValueTask<Reply>> act, bool outlivesClient = false)
     {
-        using var own = Deadline.Start(EtcdLimits.LongestWait, Node.Time);
-        var step = new EtcdCall(http, own, outlivesClient ? CancellationToken.None : aborted)
+        using var stepDeadline = Deadline.Start(EtcdLimits.MaxWait, Node.Time);
+        var step = new EtcdCall(http, stepDeadline, outlivesClient ? CancellationToken.None : aborted)
         {
             Caller = Caller,
-            Shown = Shown,
+            Credentials = Credentials,
             IsForwarded = IsForwarded,
             IsStep = true,
         };
@@ -111,24 +111,24 @@ Request = request;
 
     /// <summary>Creates a budget that the caller must release.</summary>
     public ResponseMeter NewBudget() =>
-        new(http.Api.Budgets.Responses.Open(BudgetOwner), isJson: !GrpcStream.Is(http.Request));
+        new(http.Api.Budgets.Responses.Open(BudgetOwner), isJson: !GrpcStream.Matches(http.Request));
 
     /// <summary>Looks up the caller's current rights; false if its token was revoked.</summary>
-    public bool TryRenew(out Caller? caller)
+    public bool TryRefreshCaller(out Caller? caller)
     {
-        caller = Caller is null ? null : Node.Authenticator!.Find(Shown);
+        caller = Caller is null ? null : Node.Authenticator!.Find(Credentials);
         return Caller is null || caller is not null;
     }
 
     /// <summary>Why the caller may not read these keys; null when it may.</summary>
-    public EtcdStatus? RefuseRead(KeyRange keys) =>
-        EtcdRefusals.OfAny(RequestAccess.OfRead(this, TableNames.KeyValue, keys));
+    public EtcdStatus? CheckRead(KeyRange keys) =>
+        EtcdRejections.OfAny(RequestAccess.CheckRead(this, TableNames.KeyValue, keys));
 
     /// <summary>Why the caller may not make a request that names no keys; null when it may.</summary>
-    public EtcdStatus? Refuse(Right right) => EtcdRefusals.OfAny(RequestAccess.OfRole(this, right));
+    public EtcdStatus? CheckRight(Right right) => EtcdRejections.OfAny(RequestAccess.CheckRight(this, right));
 
     /// <inheritdoc/>
-    public override ValueTask AnswerAsync(Result result)
+    public override ValueTask RespondAsync(Result result)
     {
         Result = result;
         return default;
@@ -137,7 +137,7 @@ Request = request;
     /// <inheritdoc/>
     public override async ValueTask<Forwarded> ForwardAsync(Member to, ReadOnlyMemory<byte> body, Deadline deadline)
     {
-        (var end, Relayed) = await LeaderCalls.SendAsync(this, to, deadline);
+        (var end, LeaderStatus) = await LeaderCalls.SendAsync(this, to, deadline);
         return end;
     }
 
@@ -145,15 +145,15 @@ Request = request;
     public override Hash128 HashOf(ReadOnlySpan<byte> body) =>
         throw new InvariantException("etcd's requests have no idempotency keys");
 
-    private ResponseMeter BudgetOfAnswer()
+    private ResponseMeter CreateResponseBudget()
     {
         var budget = NewBudget();
         if (!IsStep)
         {
             http.Response.OnCompleted(
-                static held =>
+                static state =>
                 {
-                    ((ResponseMeter)held).Release();
+                    ((ResponseMeter)state).Release();
                     return Task.CompletedTask;
                 },
                 budget);

@@ -34,7 +34,7 @@ internal sealed class EtcdFeature : IFeature
             IdOf = static member => FormattableString.Invariant($"{EtcdHeaders.IdOf(member):x}"),
         };
         metrics.Add(sheet, collector);
-        meters.Also = new EtcdSeriesMeters(sheet, collector.IdOf);
-        metrics.Observer = meters.Also;
+        meters.EtcdNamed = new EtcdSeriesMeters(sheet, collector.IdOf);
+        metrics.Observer = meters.EtcdNamed;
     }
 }

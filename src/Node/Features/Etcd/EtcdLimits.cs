@@ -4,35 +4,35 @@ namespace RaftCluster.Node.Features.Etcd;
 internal static class EtcdLimits
 {
     /// <summary>The longest fragment of a watch's events, unless one event is longer.</summary>
-    public const int LongestFragment = 3 << 19;
+    public const int MaxFragmentLength = 3 << 19;
 
     /// <summary>The maximum number of watches on a stream.</summary>
-    public const int MostWatches = 100_000;
+    public const int MaxWatches = 100_000;
 
     /// <summary>
     /// The maximum number of comparisons and operations of a transaction, over all its levels and branches. etcd has no
     /// such limit.
     /// </summary>
-    public const int MostNestedOperations = 10_000;
+    public const int MaxNestedOperations = 10_000;
 
     /// <summary>The maximum TTL of a lease, in seconds.</summary>
-    public const long LongestLease = 9_000_000_000;
+    public const long MaxLease = 9_000_000_000;
 
     /// <summary>The minimum TTL of a lease, in seconds. A shorter one is raised to this.</summary>
-    public const long ShortestLease = 2;
+    public const long MinLease = 2;
 
     /// <summary>The timeout of a request whose client sets no deadline, or a later one.</summary>
-    public static readonly TimeSpan LongestWait = TimeSpan.FromSeconds(7);
+    public static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(7);
 
     /// <summary>How long a client that requires a leader waits for one. An election takes less.</summary>
-    public static readonly TimeSpan LongestLeaderless = TimeSpan.FromSeconds(3);
+    public static readonly TimeSpan MaxLeaderless = TimeSpan.FromSeconds(3);
 
     /// <summary>How long a client may read nothing from a stream that it watches.</summary>
-    public static readonly TimeSpan LongestStall = TimeSpan.FromMinutes(1);
+    public static readonly TimeSpan MaxStall = TimeSpan.FromMinutes(1);
 
     /// <summary>How long a message may take to arrive, once it has started.</summary>
-    public static readonly TimeSpan LongestArrival = TimeSpan.FromSeconds(30);
+    public static readonly TimeSpan MaxArrival = TimeSpan.FromSeconds(30);
 
     /// <summary>How long a client may take to read a long response. It must read at least 64 KiB per second.</summary>
-    public static TimeSpan TimeToTake(int length) => LongestStall + TimeSpan.FromSeconds(length >> 16);
+    public static TimeSpan SendTimeout(int length) => MaxStall + TimeSpan.FromSeconds(length >> 16);
 }

@@ -45,7 +45,7 @@ var transactions = new TransactionService(api, headers, proposals, reads);
         var access = new AccessRows(api, proposals, reads);
         AddUsers(new AuthService(api, headers, reads), new UserService(api, headers, access));
         AddRoles(new RoleService(headers, access));
-        Record();
+        AssignAuditActions();
         Grpc = _byGrpc.ToFrozenDictionary(StringComparer.Ordinal);
 Json = _byJson.ToFrozenDictionary(StringComparer.Ordinal);
     }
@@ -72,7 +72,7 @@ Json = _byJson.ToFrozenDictionary(StringComparer.Ordinal);
         AddWrite(LeaseService.Grant, "lease/grant", LeaseGrantRequest.Parser, service.GrantAsync);
         AddWrite(LeaseService.Revoke, "lease/revoke", LeaseRevokeRequest.Parser, service.RevokeAsync);
         Add("Lease/LeaseKeepAlive", "lease/keepalive", new StreamMethod(service.KeepAliveAsync));
-        Add("Lease/LeaseTimeToLive", "lease/timetolive", LeaseTimeToLiveRequest.Parser, service.LookAsync);
+        Add("Lease/LeaseTimeToLive", "lease/timetolive", LeaseTimeToLiveRequest.Parser, service.TimeToLiveAsync);
         Add("Lease/LeaseLeases", "lease/leases", LeaseLeasesRequest.Parser, service.ListAsync);
         foreach (var method in (string[])["revoke", "timetolive", "leases"])
         {
@@ -116,7 +116,7 @@ Json = _byJson.ToFrozenDictionary(StringComparer.Ordinal);
     private void AddMigration(MigrationService service) => Add("Migration/Import", null, new UnaryMethod<ImportRequest>(
         ImportRequest.Parser,
         (call, request) =>
-            service.ImportAsync(call.Asking(new("Migration/Import", ImportResponse.Parser), request), request)));
+            service.ImportAsync(call.ForwardAs(new("Migration/Import", ImportResponse.Parser), request), request)));
 
     private void AddHealth(HealthService service)
     {
@@ -176,7 +176,7 @@ Json = _byJson.ToFrozenDictionary(StringComparer.Ordinal);
     }
 
     /// <summary>Assigns audit actions to the administrative methods, so that the audit log records them.</summary>
-    private void Record()
+    private void AssignAuditActions()
     {
         foreach (var (method, action) in ((string, string)[])
         [
@@ -202,35 +202,35 @@ Json = _byJson.ToFrozenDictionary(StringComparer.Ordinal);
         }
     }
 
-    private void Add<T>(string grpc, string? json, MessageParser<T> parser, Func<EtcdCall, T, ValueTask<Reply>> answer)
+    private void Add<T>(string grpc, string? json, MessageParser<T> parser, Func<EtcdCall, T, ValueTask<Reply>> handler)
         where T : class, IMessage<T> =>
-        Add(grpc, json, new UnaryMethod<T>(parser, answer));
+        Add(grpc, json, new UnaryMethod<T>(parser, handler));
 
     /// <summary>
     /// Adds a write method, which proposes from any node. Where a proposal is not enough, the call itself is forwarded
     /// to the leader.
     /// </summary>
     private void AddWrite<T>(
-        LeaderMethod method, string json, MessageParser<T> parser, Func<EtcdCall, T, ValueTask<Reply>> answer)
+        LeaderMethod method, string json, MessageParser<T> parser, Func<EtcdCall, T, ValueTask<Reply>> handler)
         where T : class, IMessage<T> =>
         Add(method.Name, json, parser, (call, request) => request.CalculateSize() > _longestRequest
             ? new(EtcdStatus.RequestTooLarge)
-            : answer(call.Asking(method, request), request));
+            : handler(call.ForwardAs(method, request), request));
 
     /// <summary>Adds a method that only the leader handles.</summary>
-    private void AddForLeader<T, TAnswer>(
-        string grpc, string json, MessageParser<T> parser, MessageParser<TAnswer> answers, Func<EtcdCall, T, ValueTask<Reply>> answer)
+    private void AddForLeader<T, TResponse>(
+        string grpc, string json, MessageParser<T> parser, MessageParser<TResponse> responseParser, Func<EtcdCall, T, ValueTask<Reply>> handler)
         where T : class, IMessage<T>
-        where TAnswer : class, IMessage<TAnswer> =>
-        AddWrite(new(grpc, answers), json, parser,
-            (call, request) => LeaderCalls.AnswerAsync(call, () => answer(call, request)));
+        where TResponse : class, IMessage<TResponse> =>
+        AddWrite(new(grpc, responseParser), json, parser,
+            (call, request) => LeaderCalls.RunOnLeaderAsync(call, () => handler(call, request)));
 
     private void Add(string grpc, string? json, EtcdMethod method)
     {
         method.Name = grpc[(grpc.LastIndexOf('.') + 1)..];
 method.Number = _byGrpc.Count + 1;
-        method.Needs = EtcdPermissions.Of(method.Name);
-        method.ShowsUse = EtcdUse.IsShownBy(method.Name);
+        method.RequiredRight = EtcdPermissions.Of(method.Name);
+        method.IndicatesUsage = EtcdUsageMarker.IsIndicatedBy(method.Name);
         _byGrpc.Add(grpc.Contains('.', StringComparison.Ordinal) ? $"/{grpc}" : $"/etcdserverpb.{grpc}", method);
         if (json is not null)
         {

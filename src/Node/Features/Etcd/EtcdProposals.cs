@@ -27,14 +27,14 @@ internal sealed class EtcdProposals(NodeServices api)
     /// means no revision, and they would miss the first changes.
     /// </summary>
     /// <returns>Why the cluster stays at 0; null on success.</returns>
-    public async ValueTask<EtcdStatus?> BeginAsync(EtcdCall call)
+    public async ValueTask<EtcdStatus?> EnsureFirstRevisionAsync(EtcdCall call)
     {
         if (api.Store.Applied.Revision > 0)
         {
             return null;
         }
 
-        var reply = await call.StepAsync(RaiseAsync);
+        var reply = await call.StepAsync(RaiseRevisionAsync);
         return reply.Status == EtcdStatus.Ok ? null : reply.Status;
     }
 
@@ -68,8 +68,8 @@ internal sealed class EtcdProposals(NodeServices api)
     /// </summary>
     public EtcdStatus StatusOf(EtcdCall call, Result? result)
     {
-        var status = EtcdRefusals.Of(call, result);
-        var header = status.Answer switch
+        var status = EtcdRejections.Of(call, result);
+        var header = status.Response switch
         {
             PutResponse put => put.Header,
             DeleteRangeResponse delete => delete.Header,
@@ -87,25 +87,25 @@ internal sealed class EtcdProposals(NodeServices api)
         {
             return (null, proposal is null
                 ? StatusOf((EtcdCall)request, result)
-                : EtcdRefusals.OfAny(Refusals.OfProposal(proposal, isRepeatable: false)));
+                : EtcdRejections.OfAny(Rejections.OfProposal(proposal, isRetryable: false)));
         }
 
         api.Session.Acknowledge(done.Outcome.Revision);
-        return EtcdRefusals.Of(done.Outcome) is { } refusal ? (null, refusal) : (done.Outcome, null);
+        return EtcdRejections.Of(done.Outcome) is { } rejection ? (null, rejection) : (done.Outcome, null);
     }
 
-    private async ValueTask<Reply> RaiseAsync(EtcdCall call)
+    private async ValueTask<Reply> RaiseRevisionAsync(EtcdCall call)
     {
-        _ = call.Asking(_members, new MemberListRequest { Linearizable = true });
-        var (outcome, refusal) = await ProposeAsync(EntryCodec.EncodeTransaction(Compaction.Of(1, raises: true)), call);
-        if (refusal == EtcdStatus.NotCapable)
+        _ = call.ForwardAs(_members, new MemberListRequest { Linearizable = true });
+        var (outcome, rejection) = await ProposeAsync(EntryCodec.EncodeTransaction(Compaction.Of(1, raises: true)), call);
+        if (rejection == EtcdStatus.NotCapable)
         {
-            (outcome, refusal) = await GrantAndEndAsync(call);
+            (outcome, rejection) = await GrantAndEndAsync(call);
         }
 
-        if (refusal is { Answer: null })
+        if (rejection is { Response: null })
         {
-            return refusal;
+            return rejection;
         }
 
         return await api.Session.WaitForAsync(outcome?.Revision ?? 1, call.Deadline.Token)
@@ -120,7 +120,7 @@ internal sealed class EtcdProposals(NodeServices api)
     private async ValueTask<(Outcome? Outcome, EtcdStatus? Refusal)> GrantAndEndAsync(EtcdCall call)
     {
         var granted = await ProposeAsync(
-            EntryCodec.EncodeTransaction(Transaction.Of(new Operation.GrantLease(EtcdLimits.ShortestLease * 1000, Owner: null))), call);
+            EntryCodec.EncodeTransaction(Transaction.Of(new Operation.GrantLease(EtcdLimits.MinLease * 1000, Owner: null))), call);
         return granted.Outcome is Outcome.Transacted { Results: [OperationResult.LeaseGranted lease] }
             ? await ProposeAsync(EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([lease.Id], Term: 0))), call)
             : granted;

@@ -16,26 +16,26 @@ internal sealed class EtcdProtocol(EtcdMeters meters) : IOtherProtocol
     private EtcdServer? _server;
 
     /// <inheritdoc/>
-    public bool Takes(HttpRequest request, string path) => EtcdServer.Is(request, path);
+    public bool Accepts(HttpRequest request, string path) => EtcdServer.Matches(request, path);
 
     /// <inheritdoc/>
-    public ValueTask AnswerAsync(Call call, string path) => (_server ??= new EtcdServer(call.Api)).AnswerAsync(call, path);
+    public ValueTask RespondAsync(Call call, string path) => (_server ??= new EtcdServer(call.Api)).RespondAsync(call, path);
 
     /// <inheritdoc/>
     public Credentials CredentialsOf(HttpRequest request, NodeSecurity security) =>
-        EtcdAccess.ShownBy(request, security);
+        EtcdAccess.ReadCredentials(request, security);
 
     /// <inheritdoc/>
     public void RecordCall(RpcMethod method, StatusCode code, TimeSpan took, string? traceParent) =>
         meters.End(method, code, took, traceParent);
 
     /// <inheritdoc/>
-    public bool TryRefuse(HttpContext http, Problem problem)
+    public bool TryReject(HttpContext http, Problem problem)
     {
-        var isGrpc = GrpcStream.Is(http.Request);
+        var isGrpc = GrpcStream.Matches(http.Request);
         if (isGrpc)
         {
-            GrpcStream.Refuse(http, problem);
+            GrpcStream.Reject(http, problem);
         }
 
         return isGrpc;

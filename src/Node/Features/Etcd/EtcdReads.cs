@@ -19,12 +19,12 @@ internal sealed class EtcdReads(NodeServices api, EtcdProposals proposals)
     /// <returns>The error if that can't be confirmed; null on success.</returns>
     public async ValueTask<EtcdStatus?> ConfirmAsync(EtcdCall call)
     {
-        if (await api.Session.ConfirmAsync(call.Deadline) != Passage.Open)
+        if (await api.Session.ConfirmAsync(call.Deadline) != ReadGateResult.Open)
         {
             return EtcdStatus.TimedOut;
         }
 
-        await proposals.BeginAsync(call);
+        await proposals.EnsureFirstRevisionAsync(call);
         return null;
     }
 
@@ -45,13 +45,13 @@ internal sealed class EtcdReads(NodeServices api, EtcdProposals proposals)
             }
         }
 
-        if (await api.Session.ConfirmAsync(call.Deadline) != Passage.Open)
+        if (await api.Session.ConfirmAsync(call.Deadline) != ReadGateResult.Open)
         {
             return isLocal ? null : EtcdStatus.TimedOut;
         }
 
         // Other requests may proceed at revision 0, but clients watch from the revision of a read. So a read is
         // rejected if the revision can't be raised.
-        return await proposals.BeginAsync(call);
+        return await proposals.EnsureFirstRevisionAsync(call);
     }
 }

@@ -17,39 +17,39 @@ namespace RaftCluster.Node.Features.Etcd;
 internal sealed class EtcdServer(Http.HttpServices api)
 {
     private const string GrpcRoot = "/etcdserverpb.";
-    private const int LongestWithoutToken = 64 << 10;
+    private const int MaxWithoutToken = 64 << 10;
 
     private static readonly string[] _jsonRoots = ["/v3/", "/v3beta/", "/v3alpha/"];
 
-    private static readonly TimeSpan _longestTimer = TimeSpan.FromDays(40);
+    private static readonly TimeSpan _maxTimer = TimeSpan.FromDays(40);
 
-    private readonly DecodeTurns _decodeTurns = new();
+    private readonly DecodeLimiter _decodeLimiter = new();
     private readonly EtcdMethods _methods = new(api);
     private readonly EtcdAccess _access = new(api);
-    private readonly int _longest = api.Options.EtcdMaxRequest + GrpcFrames.Overhead;
+    private readonly int _maxMessageLength = api.Options.EtcdMaxRequest + GrpcFrames.Overhead;
     private readonly Probes _probes = new(api);
-    private readonly EtcdUse _use = new(api);
+    private readonly EtcdUsageMarker _use = new(api);
 
     /// <summary>Whether a request belongs to etcd's API.</summary>
-    public static bool Is(HttpRequest request, string path) =>
-        GrpcStream.Is(request)
+    public static bool Matches(HttpRequest request, string path) =>
+        GrpcStream.Matches(request)
         || JsonMethodOf(path) is not null
-        || Probes.Is(request, path);
+        || Probes.Matches(request, path);
 
     /// <summary>Handles a request of an etcd client.</summary>
-    public ValueTask AnswerAsync(Call call, string path) 
+    public ValueTask RespondAsync(Call call, string path) 
 {
-if (GrpcStream.Is(call.Request))
+if (GrpcStream.Matches(call.Request))
 {
-return AnswerGrpcAsync(call, path);
+return RespondWithGrpcAsync(call, path);
 }
 
 if (JsonMethodOf(path) is { } method)
 {
-return AnswerJsonAsync(call, method);
+return RespondWithJsonAsync(call, method);
 }
 
-return _probes.AnswerAsync(call.Http, path);
+return _probes.RespondAsync(call.Http, path);
 }
 
     /// <summary>The method that a path of the JSON gateway names; null for any other path.</summary>
@@ -60,12 +60,12 @@ return _probes.AnswerAsync(call.Http, path);
     /// The maximum message length for a method. One that needs no token accepts only short messages, or anybody could
     /// keep the node decompressing and parsing megabytes.
     /// </summary>
-    private int LongestFor(EtcdMethod? method) => method is { IsOpen: true } ? LongestWithoutToken : _longest;
+    private int MaxLengthFor(EtcdMethod? method) => method is { IsPublic: true } ? MaxWithoutToken : _maxMessageLength;
 
-    private async ValueTask AnswerGrpcAsync(Call call, string path)
+    private async ValueTask RespondWithGrpcAsync(Call call, string path)
     {
         var method = _methods.Grpc.GetValueOrDefault(path);
-        var stream = new GrpcStream(call.Http, api.Bodies, _decodeTurns, LongestFor(method)) { Call = call };
+        var stream = new GrpcStream(call.Http, api.Bodies, _decodeLimiter, MaxLengthFor(method)) { Call = call };
         stream.Begin();
         if (!HttpProtocol.IsHttp2(call.Request.Protocol))
         {
@@ -83,26 +83,26 @@ return _probes.AnswerAsync(call.Http, path);
             return;
         }
 
-        var reply = await AnswerAsync(call, method, stream);
+        var reply = await RespondAsync(call, method, stream);
         call.Etcd = (method, reply.Status.Code);
         if (reply.Message is { } message)
         {
-            await stream.WriteAnswerAsync(message);
+            await stream.WriteResponseAsync(message);
         }
 
         stream.End(reply.Status, hasMessage: reply.Message is not null);
     }
 
-    private async ValueTask AnswerJsonAsync(Call call, string name)
+    private async ValueTask RespondWithJsonAsync(Call call, string name)
     {
         var method = _methods.Json.GetValueOrDefault(name);
         if (method is { IsStream: true } && EditorSocket.Recognize(call.Http))
         {
-            await AnswerSocketAsync(call, method);
+            await RespondWithSocketAsync(call, method);
             return;
         }
 
-        var stream = new JsonStream(call.Http, api.Bodies, _decodeTurns, method?.IsStream == true, LongestFor(method))
+        var stream = new JsonStream(call.Http, api.Bodies, _decodeLimiter, method?.IsStream == true, MaxLengthFor(method))
         {
             Call = call,
         };
@@ -110,11 +110,11 @@ return _probes.AnswerAsync(call.Http, path);
         {
             var code = method is null ? StatusCode.NotFound : StatusCode.Unimplemented;
             call.Etcd = (method ?? EtcdMethod.Unknown, code);
-            stream.Refuse(new EtcdStatus(code, method is null ? "Not Found" : "Method Not Allowed"));
+            stream.Reject(new EtcdStatus(code, method is null ? "Not Found" : "Method Not Allowed"));
             return;
         }
 
-        var reply = await AnswerAsync(call, method, stream);
+        var reply = await RespondAsync(call, method, stream);
         call.Etcd = (method, reply.Status.Code);
         if (reply.Message is { } message)
         {
@@ -122,23 +122,23 @@ return _probes.AnswerAsync(call.Http, path);
         }
         else if (reply.Status != EtcdStatus.Ok)
         {
-            stream.Refuse(reply.Status);
+            stream.Reject(reply.Status);
         }
     }
 
-    private async ValueTask AnswerSocketAsync(Call call, EtcdMethod method)
+    private async ValueTask RespondWithSocketAsync(Call call, EtcdMethod method)
     {
-        if (BrowserGuard.RefuseSocket(call.Request, api.Options.HttpHosts) is { } foreign)
+        if (BrowserGuard.RejectSocket(call.Request, api.Options.HttpHosts) is { } foreign)
         {
-            await call.RefuseAsync(foreign);
+            await call.RejectAsync(foreign);
             return;
         }
 
-        await using var stream = await SocketStream.AcceptAsync(call, _decodeTurns, LongestFor(method) / 3 * 4);
+        await using var stream = await SocketStream.AcceptAsync(call, _decodeLimiter, MaxLengthFor(method) / 3 * 4);
         var status = EtcdStatus.Ok;
         try
         {
-            status = (await AnswerAsync(call, method, stream)).Status;
+            status = (await RespondAsync(call, method, stream)).Status;
             call.Etcd = (method, status.Code);
         }
         catch (OperationCanceledException) when (call.Aborted.IsCancellationRequested)
@@ -153,20 +153,20 @@ return _probes.AnswerAsync(call.Http, path);
     /// Reserves memory for a long response that no budget has counted yet, such as one from the log. If there is none,
     /// it returns an error instead.
     /// </summary>
-    private static Reply TakeRoom(Call call, EtcdMethod method, Reply reply)
+    private static Reply ReserveResponse(Call call, EtcdMethod method, Reply reply)
     {
         var length = reply.Message?.CalculateSize() ?? 0;
         if (!call.AdmitsResponse(length))
         {
             // A write may have been applied, so its client must be told that the outcome is unknown.
-            return method is { IsOfRows: true, IsWrite: false } ? EtcdStatus.TooManyRequests : EtcdStatus.TimedOut;
+            return method is { AccessesRows: true, IsWrite: false } ? EtcdStatus.TooManyRequests : EtcdStatus.TimedOut;
         }
 
-        call.TakeRoomForAnswer(length);
+        call.ReserveResponse(length);
         return reply;
     }
 
-    private ValueTask<Reply> AnswerAsync(Call call, EtcdMethod method, IEtcdStream stream)
+    private ValueTask<Reply> RespondAsync(Call call, EtcdMethod method, IEtcdStream stream)
     {
         // Record the call as cancelled until it has a response, in case the client leaves.
         call.Etcd = (method, StatusCode.Canceled);
@@ -190,25 +190,25 @@ return _probes.AnswerAsync(call.Http, path);
     private async ValueTask<Reply> ServeAsync(Call http, EtcdMethod method, IEtcdStream stream)
     {
         var headers = http.Request.Headers;
-        if (GrpcStream.ReadTimeout(headers, out var stated) is { } malformed)
+        if (GrpcStream.ReadTimeout(headers, out var clientTimeout) is { } malformed)
         {
             return malformed;
         }
 
-        if (stated <= TimeSpan.Zero)
+        if (clientTimeout <= TimeSpan.Zero)
         {
             return EtcdStatus.DeadlineExceeded;
         }
 
-        var shown = EtcdAccess.ShownBy(http.Request, api.Options.Security);
-        if (!method.IsOpen)
+        var credentials = EtcdAccess.ReadCredentials(http.Request, api.Options.Security);
+        if (!method.IsPublic)
         {
-            (http.Caller, var refusal) = await _access.AdmitAsync(shown);
-            refusal ??= http.Caller is { } caller ? EtcdRefusals.OfAny(Permissions.Check(caller, method.Needs)) : null;
-            if (refusal is not null)
+            (http.Caller, var rejection) = await _access.AuthenticateAsync(credentials);
+            rejection ??= http.Caller is { } caller ? EtcdRejections.OfAny(Permissions.Check(caller, method.RequiredRight)) : null;
+            if (rejection is not null)
             {
-                await new EtcdAudit(http).RefuseAsync(method, refusal);
-                return refusal;
+                await new EtcdAudit(http).RecordRejectionAsync(method, rejection);
+                return rejection;
             }
         }
 
@@ -217,18 +217,18 @@ return _probes.AnswerAsync(call.Http, path);
             return EtcdStatus.TooManyRequests;
         }
 
-        if (method.ShowsUse)
+        if (method.IndicatesUsage)
         {
-            _use.Note();
+            _use.Record();
         }
 
-        var isCut = stated < EtcdLimits.LongestWait;
-        using var deadline = Deadline.Start(isCut ? stated!.Value : EtcdLimits.LongestWait, api.Time);
-        using var limit = method.IsStream && stated is { } time ? Limit(time, http.Aborted) : null;
+        var usesClientTimeout = clientTimeout < EtcdLimits.MaxWait;
+        using var deadline = Deadline.Start(usesClientTimeout ? clientTimeout!.Value : EtcdLimits.MaxWait, api.Time);
+        using var limit = method.IsStream && clientTimeout is { } time ? CancelAfter(time, http.Aborted) : null;
         var call = new EtcdCall(http, deadline, limit?.Token ?? http.Aborted)
         {
             Caller = http.Caller,
-            Shown = shown,
+            Credentials = credentials,
             IsForwarded = headers.ContainsKey(HeaderNames.ForwardedBy),
             NeedsLeader = headers["hasleader"].ToString() == "true",
         };
@@ -236,18 +236,18 @@ return _probes.AnswerAsync(call.Http, path);
         {
             if (call.NeedsLeader
                 && api.Consensus.Leadership.Leader is null
-                && !await api.Session.HasLeaderSoonAsync(EtcdLimits.LongestLeaderless, deadline))
+                && !await api.Session.HasLeaderSoonAsync(EtcdLimits.MaxLeaderless, deadline))
             {
                 return EtcdStatus.NoLeader;
             }
 
-            var reply = await method.AnswerAsync(call, stream);
-            reply = call.HasTakenRoom ? reply : TakeRoom(http, method, reply);
+            var reply = await method.RespondAsync(call, stream);
+            reply = call.HasReservedResponse ? reply : ReserveResponse(http, method, reply);
             // The client's own deadline was too short, so do not report the cluster as unavailable.
-            var hasTimedOut = isCut && !method.IsStream && reply.Status.Code == StatusCode.Unavailable && deadline.IsOver;
+            var hasTimedOut = usesClientTimeout && !method.IsStream && reply.Status.Code == StatusCode.Unavailable && deadline.IsExpired;
             return hasTimedOut ? EtcdStatus.DeadlineExceeded : reply;
         }
-        catch (OperationCanceledException) when (!http.Aborted.IsCancellationRequested && (method.IsStream ? limit?.IsCancellationRequested == true : deadline.IsOver))
+        catch (OperationCanceledException) when (!http.Aborted.IsCancellationRequested && (method.IsStream ? limit?.IsCancellationRequested == true : deadline.IsExpired))
         {
             return EtcdStatus.DeadlineExceeded;
         }
@@ -256,10 +256,10 @@ return _probes.AnswerAsync(call.Http, path);
     /// <summary>
     /// Creates a token source that ends a stream at its client's deadline, unless that is too far off for a timer.
     /// </summary>
-    private static CancellationTokenSource Limit(TimeSpan time, CancellationToken aborted)
+    private static CancellationTokenSource CancelAfter(TimeSpan time, CancellationToken aborted)
     {
         var limit = CancellationTokenSource.CreateLinkedTokenSource(aborted);
-        if (time < _longestTimer)
+        if (time < _maxTimer)
         {
             limit.CancelAfter(time);
         }

@@ -12,9 +12,9 @@ namespace RaftCluster.Node.Features.Etcd;
 
 /// <summary>Describes an etcd method that a follower can forward to the leader.</summary>
 /// <param name="Name">Its service and its name, such as <c>KV/Put</c>.</param>
-/// <param name="Answers">Parses the leader's response.</param>
+/// <param name="ResponseParser">Parses the leader's response.</param>
 /// <param name="IsRepeatable">Whether it may be retried when its outcome is unknown.</param>
-internal sealed record LeaderMethod(string Name, MessageParser Answers, bool IsRepeatable = false);
+internal sealed record LeaderMethod(string Name, MessageParser ResponseParser, bool IsRepeatable = false);
 
 /// <summary>
 /// Forwards an etcd call unchanged to the leader, when <c>Api</c> decides so, and returns the leader's response.
@@ -24,22 +24,22 @@ internal static class LeaderCalls
     /// <summary>
     /// A marker that a handler returns when the leader must handle the call. It is never sent to a client.
     /// </summary>
-    public static readonly EtcdStatus AskLeader = new(StatusCode.Unavailable, "");
+    public static readonly EtcdStatus ForwardToLeader = new(StatusCode.Unavailable, "");
 
     /// <summary>Handles a call on the leader: locally if this node leads, otherwise by forwarding it.</summary>
     /// <param name="call">The call, whose method and message for forwarding are set.</param>
-    /// <param name="here">Handles it locally. It returns <see cref="AskLeader"/> if this node no longer leads.</param>
-    public static async ValueTask<Reply> AnswerAsync(EtcdCall call, Func<ValueTask<Reply>> here)
+    /// <param name="handleLocally">Handles it locally. It returns <see cref="ForwardToLeader"/> if this node no longer leads.</param>
+    public static async ValueTask<Reply> RunOnLeaderAsync(EtcdCall call, Func<ValueTask<Reply>> handleLocally)
     {
-        Reply? own = null;
-        await LeaderPath.RunAsync(call, DecideAsync, isRepeatable: !call.MayChange);
-        return own ?? EtcdRefusals.Of(call, call.Result);
+        Reply? localReply = null;
+        await LeaderPath.RunAsync(call, DecideAsync, isIdempotent: !call.MayChange);
+        return localReply ?? EtcdRejections.Of(call, call.Result);
 
         async ValueTask<Result?> DecideAsync(RequestContext request, CancellationToken cancellation)
         {
-            var reply = await here();
-            own = ReferenceEquals(reply.Status, AskLeader) ? default(Reply?) : reply;
-            return own is null ? null : new Result.AnsweredElsewhere();
+            var reply = await handleLocally();
+            localReply = ReferenceEquals(reply.Status, ForwardToLeader) ? default(Reply?) : reply;
+            return localReply is null ? null : new Result.AnsweredElsewhere();
         }
     }
 
@@ -50,41 +50,41 @@ internal static class LeaderCalls
     {
         var method = call.Method!;
 var forwarder = call.Http.Api.Forwarder;
-        using var request = forwarder.PostTo(leader, $"/etcdserverpb.{method.Name}", call.Shown);
+        using var request = forwarder.PostTo(leader, $"/etcdserverpb.{method.Name}", call.Credentials);
         using var body = new ForwardedBody(GrpcFrames.Frame(call.Request.ToByteArray()));
         request.Content = body;
         body.Headers.TryAddWithoutValidation("Content-Type", GrpcStream.ContentType);
         request.Headers.TryAddWithoutValidation("TE", "trailers");
-        request.Headers.TryAddWithoutValidation(GrpcStream.Timeout, GrpcStream.ShowTimeout(deadline.LeftForLeader));
+        request.Headers.TryAddWithoutValidation(GrpcStream.Timeout, GrpcStream.FormatTimeout(deadline.RemainingForLeader));
         try
         {
-            using var answer = await forwarder.SendAsync(request, deadline.Token);
-            var status = await ReadAsync(call, answer, deadline.Token);
-            var isOver = status.Code == StatusCode.Unavailable && status != EtcdStatus.NotCapable;
-            return status == EtcdStatus.NotLeader || (isOver && method.IsRepeatable)
+            using var response = await forwarder.SendAsync(request, deadline.Token);
+            var status = await ReadAsync(call, response, deadline.Token);
+            var isUnavailable = status.Code == StatusCode.Unavailable && status != EtcdStatus.NotCapable;
+            return status == EtcdStatus.NotLeader || (isUnavailable && method.IsRepeatable)
                 ? (Forwarded.NothingDone, null)
                 : (Forwarded.Answered, status);
         }
         catch (Exception failed) when (failed is HttpRequestException or SocketException or IOException or OperationCanceledException)
         {
-            return (body.Begun ? Forwarded.Unknown : Forwarded.NothingDone, null);
+            return (body.HasStarted ? Forwarded.Unknown : Forwarded.NothingDone, null);
         }
     }
 
     private static async ValueTask<EtcdStatus> ReadAsync(
-        EtcdCall call, HttpResponseMessage answer, CancellationToken limit)
+        EtcdCall call, HttpResponseMessage response, CancellationToken limit)
     {
-        await using var stream = await answer.Content.ReadAsStreamAsync(limit);
+        await using var stream = await response.Content.ReadAsStreamAsync(limit);
         var prefix = new byte[GrpcFrames.PrefixLength];
         byte[] message = [];
-        if (answer.Content.Headers.ContentType?.MediaType == GrpcStream.ContentType
+        if (response.Content.Headers.ContentType?.MediaType == GrpcStream.ContentType
             && await stream.ReadAtLeastAsync(prefix, prefix.Length, throwOnEndOfStream: false, limit) == prefix.Length)
         {
             var length = BinaryPrimitives.ReadUInt32BigEndian(prefix.AsSpan(1));
-            if (length > ResponseMeter.Small && call.Budget.Spend(length) is not null)
+            if (length > ResponseMeter.Small && call.Budget.Charge(length) is not null)
             {
                 // The leader has already run the call, so this must not be reported as a rejection.
-                return EtcdStatus.AnswerLost;
+                return EtcdStatus.ResponseLost;
             }
 
             message = new byte[length];
@@ -92,7 +92,7 @@ var forwarder = call.Http.Api.Forwarder;
         }
 
         await stream.CopyToAsync(Stream.Null, limit);
-        var status = GrpcStream.ReadStatus(answer);
-        return status == EtcdStatus.Ok ? status with { Answer = call.Method!.Answers.ParseFrom(message) } : status;
+        var status = GrpcStream.ReadStatus(response);
+        return status == EtcdStatus.Ok ? status with { Response = call.Method!.ResponseParser.ParseFrom(message) } : status;
     }
 }

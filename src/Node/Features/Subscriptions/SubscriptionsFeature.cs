@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// <summary>Subscriptions: the leader delivers changes to workers and webhooks.</summary>
 internal sealed class SubscriptionsFeature : IFeature
 {
-    private SubscriptionKeeper _subscriptions = null!;
+    private SubscriptionManager _subscriptions = null!;
 
     /// <inheritdoc/>
     public IReadOnlyList<Route> Routes => SubscriptionRoutes.All;
@@ -29,12 +29,12 @@ internal sealed class SubscriptionsFeature : IFeature
             node.History.ClusterId,
             node.Time,
             logging.CreateLogger("RaftCluster.Node.Subscriptions"),
-            () => HeldHistory.IsDiskLow(node.Consensus, node.Space?.Look()))
+            () => HeldHistory.IsDiskLow(node.Consensus, node.Space?.GetRecent()))
         {
             // A limit of revisions can drop history of any age.
-            KeptHistory = options.KeepRevisions is null ? options.KeepHistory : TimeSpan.Zero,
+            HistoryRetention = options.KeepRevisions is null ? options.KeepHistory : TimeSpan.Zero,
         };
-        _subscriptions = new SubscriptionKeeper(services)
+        _subscriptions = new SubscriptionManager(services)
         {
             Pusher = new WebhookPusher(options, node.Budgets, node.Time),
         };
@@ -42,7 +42,7 @@ internal sealed class SubscriptionsFeature : IFeature
         node.HistoryHolders.Add(new SubscriptionHolds(_subscriptions));
 
         var metrics = node.Diagnosis.Metrics;
-        metrics.Add(metrics.Define(Series), new SubscriptionsCollector(_subscriptions.Survey));
+        metrics.Add(metrics.Define(Series), new SubscriptionsCollector(_subscriptions.GetStatuses));
     }
 
     /// <inheritdoc/>
@@ -51,12 +51,12 @@ internal sealed class SubscriptionsFeature : IFeature
     /// <inheritdoc/>
     public ValueTask? TryRespond(Call call, Result result) => result switch
     {
-        EventsTaken taken => SubscriptionAnswers.ShowAsync(call, taken),
-        ClaimKept kept => SubscriptionAnswers.ShowAsync(call, kept),
-        SubscriptionDefined defined => SubscriptionAnswers.ShowAsync(call, defined),
-        SubscriptionFound found => SubscriptionAnswers.ShowAsync(call, found),
-        SubscriptionsListed listed => SubscriptionAnswers.ShowAsync(call, listed),
-        LettersListed listed => SubscriptionAnswers.ShowAsync(call, listed),
+        EventsTaken taken => SubscriptionResponses.WriteResponseAsync(call, taken),
+        ClaimKept kept => SubscriptionResponses.WriteResponseAsync(call, kept),
+        SubscriptionDefined defined => SubscriptionResponses.WriteResponseAsync(call, defined),
+        SubscriptionFound found => SubscriptionResponses.WriteResponseAsync(call, found),
+        SubscriptionsListed listed => SubscriptionResponses.WriteResponseAsync(call, listed),
+        LettersListed listed => SubscriptionResponses.WriteResponseAsync(call, listed),
         _ => null,
     };
 

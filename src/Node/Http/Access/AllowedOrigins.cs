@@ -25,21 +25,21 @@ internal sealed class AllowedOrigins
         && request.Headers.AccessControlRequestMethod.Count > 0
         && HasAdmitted(request);
 
-    public static ValueTask AnswerPreflightAsync(Call call)
+    public static ValueTask RespondWithPreflightAsync(Call call)
     {
-        var asked = call.Request.Headers;
+        var requestHeaders = call.Request.Headers;
 var headers = call.Response.Headers;
         call.SetHeaders(StatusCodes.Status204NoContent, revision: 0);
         headers.AccessControlAllowMethods = "GET, HEAD, PUT, POST, PATCH, DELETE";
         headers.AccessControlMaxAge = "600";
 
         // A wildcard would not cover Authorization.
-        if (!asked.AccessControlRequestHeaders.ToString().AsSpan().ContainsAnyExceptInRange(' ', '~'))
+        if (!requestHeaders.AccessControlRequestHeaders.ToString().AsSpan().ContainsAnyExceptInRange(' ', '~'))
         {
-            headers.AccessControlAllowHeaders = asked.AccessControlRequestHeaders;
+            headers.AccessControlAllowHeaders = requestHeaders.AccessControlRequestHeaders;
         }
 
-        if (asked.ContainsKey("Access-Control-Request-Private-Network"))
+        if (requestHeaders.ContainsKey("Access-Control-Request-Private-Network"))
         {
             headers["Access-Control-Allow-Private-Network"] = "true";
         }

@@ -13,23 +13,23 @@ namespace RaftCluster.Node.Http.Access;
 /// <param name="isLocal">
 /// Whether the node listens only on loopback, and so knows all names by which it can be reached.
 /// </param>
-/// <param name="stated">Further host names from the options; <c>*</c> allows all.</param>
+/// <param name="allowedHosts">Further host names from the options; <c>*</c> allows all.</param>
 /// <param name="members">Returns the members' current addresses.</param>
-internal sealed class BrowserGuard(bool isLocal, IReadOnlyCollection<string> stated, Func<IEnumerable<Uri>> members)
+internal sealed class BrowserGuard(bool isLocal, IReadOnlyCollection<string> allowedHosts, Func<IEnumerable<Uri>> members)
 {
-    private const string Site = "Sec-Fetch-Site";
+    private const string FetchSiteHeader = "Sec-Fetch-Site";
 
-    private static readonly string[] _own = [Dns.GetHostName(), Dns.GetHostName() + ".local"];
+    private static readonly string[] _machineNames = [Dns.GetHostName(), Dns.GetHostName() + ".local"];
 
     /// <summary>
     /// Zones in which no name can be registered. Their names are assigned by this machine or by its container runtime.
     /// </summary>
-    private static readonly string[] _private = [".localhost", ".internal"];
+    private static readonly string[] _privateZones = [".localhost", ".internal"];
 
-    private readonly bool _isAnyHost = !isLocal || stated.Contains("*");
+    private readonly bool _isAnyHost = !isLocal || allowedHosts.Contains("*");
 
     /// <summary>The last host that was accepted. It is cached because most requests have the same.</summary>
-    private string? _sound;
+    private string? _lastAcceptedHost;
 
     /// <summary>
     /// The guard of a node; null if the node accepts only tokens, which another site's page does not have. Client
@@ -47,7 +47,7 @@ internal sealed class BrowserGuard(bool isLocal, IReadOnlyCollection<string> sta
     private bool IsForCertificates { get; init; }
 
     /// <summary>Returns the error for a request that must be blocked; otherwise null.</summary>
-    public Problem? Refuse(HttpRequest request)
+    public Problem? Reject(HttpRequest request)
     {
         var headers = request.Headers;
         if (IsForCertificates && (headers.Authorization.Count > 0 || request.HttpContext.Connection.ClientCertificate is null))
@@ -56,7 +56,7 @@ internal sealed class BrowserGuard(bool isLocal, IReadOnlyCollection<string> sta
         }
 
         var host = headers.Host.ToString();
-        if (!_isAnyHost && !ReferenceEquals(host, _sound) && host != _sound)
+        if (!_isAnyHost && !ReferenceEquals(host, _lastAcceptedHost) && host != _lastAcceptedHost)
         {
             if (!IsKnown(NameOf(host)))
             {
@@ -67,7 +67,7 @@ internal sealed class BrowserGuard(bool isLocal, IReadOnlyCollection<string> sta
                     "Host");
             }
 
-            _sound = host;
+            _lastAcceptedHost = host;
         }
 
         if (AllowedOrigins.HasAdmitted(request))
@@ -76,19 +76,19 @@ internal sealed class BrowserGuard(bool isLocal, IReadOnlyCollection<string> sta
         }
 
         // The browser sets Sec-Fetch-Site itself, and a page can't forge it.
-        if (headers.TryGetValue(Site, out var site))
+        if (headers.TryGetValue(FetchSiteHeader, out var site))
         {
-            return site.ToString() is "same-origin" or "none" || IsOpenedByItself(request) ? null : Foreign(Site, headers.Origin.ToString());
+            return site.ToString() is "same-origin" or "none" || IsNavigation(request) ? null : Foreign(FetchSiteHeader, headers.Origin.ToString());
         }
 
-        return headers.Origin.Count == 0 || IsOwn(headers, stated)
+        return headers.Origin.Count == 0 || IsSameOrigin(headers, allowedHosts)
             ? null
             : Foreign("Origin", headers.Origin.ToString());
     }
 
     /// <summary>Rejects a WebSocket of another site's page, also with a token: CORS does not cover sockets.</summary>
-    public static Problem? RefuseSocket(HttpRequest request, IReadOnlyCollection<string> stated) =>
-        request.Headers.Origin.Count == 0 || AllowedOrigins.HasAdmitted(request) || IsOwn(request.Headers, stated)
+    public static Problem? RejectSocket(HttpRequest request, IReadOnlyCollection<string> allowedHosts) =>
+        request.Headers.Origin.Count == 0 || AllowedOrigins.HasAdmitted(request) || IsSameOrigin(request.Headers, allowedHosts)
             ? null
             : new(ProblemCode.ForeignOrigin, "the page's origin is not among the node's --allow-origin", "Origin");
 
@@ -98,7 +98,7 @@ internal sealed class BrowserGuard(bool isLocal, IReadOnlyCollection<string> sta
     /// <summary>
     /// Whether the user followed a link, for example to the console. The linking page can't see the response.
     /// </summary>
-    private static bool IsOpenedByItself(HttpRequest request) =>
+    private static bool IsNavigation(HttpRequest request) =>
         HttpMethods.IsGet(request.Method)
         && request.Headers["Sec-Fetch-Mode"] == "navigate"
         && request.Headers["Sec-Fetch-Dest"] == "document";
@@ -110,14 +110,14 @@ internal sealed class BrowserGuard(bool isLocal, IReadOnlyCollection<string> sta
         field);
 
     /// <summary>Whether a page's origin is this node, as the browser or a proxy names it.</summary>
-    private static bool IsOwn(IHeaderDictionary headers, IReadOnlyCollection<string> stated) =>
+    private static bool IsSameOrigin(IHeaderDictionary headers, IReadOnlyCollection<string> allowedHosts) =>
         Uri.TryCreate(headers.Origin.ToString(), UriKind.Absolute, out var page)
-        && (page.Authority.Equals(Without(headers.Host.ToString(), page), StringComparison.OrdinalIgnoreCase)
-            || page.Authority.Equals(Without(headers["X-Forwarded-Host"].ToString(), page), StringComparison.OrdinalIgnoreCase)
-            || stated.Contains(page.IdnHost, StringComparer.OrdinalIgnoreCase));
+        && (page.Authority.Equals(WithoutDefaultPort(headers.Host.ToString(), page), StringComparison.OrdinalIgnoreCase)
+            || page.Authority.Equals(WithoutDefaultPort(headers["X-Forwarded-Host"].ToString(), page), StringComparison.OrdinalIgnoreCase)
+            || allowedHosts.Contains(page.IdnHost, StringComparer.OrdinalIgnoreCase));
 
     /// <summary>Removes the scheme's default port from a host.</summary>
-    private static string Without(string host, Uri page) =>
+    private static string WithoutDefaultPort(string host, Uri page) =>
         page.IsDefaultPort && host.EndsWith($":{page.Port}", StringComparison.Ordinal) ? host[..host.LastIndexOf(':')] : host;
 
     private static string NameOf(string host) => new HostString(host).Host.TrimEnd('.');
@@ -129,8 +129,8 @@ internal sealed class BrowserGuard(bool isLocal, IReadOnlyCollection<string> sta
     private bool IsKnown(string name) =>
         !name.Contains('.', StringComparison.Ordinal)
         || IPAddress.TryParse(name, out _)
-        || _own.Contains(name, StringComparer.OrdinalIgnoreCase)
-        || Array.Exists(_private, zone => name.EndsWith(zone, StringComparison.OrdinalIgnoreCase))
-        || stated.Contains(name, StringComparer.OrdinalIgnoreCase)
+        || _machineNames.Contains(name, StringComparer.OrdinalIgnoreCase)
+        || Array.Exists(_privateZones, zone => name.EndsWith(zone, StringComparison.OrdinalIgnoreCase))
+        || allowedHosts.Contains(name, StringComparer.OrdinalIgnoreCase)
         || members().Any(member => member.IdnHost.Equals(name, StringComparison.OrdinalIgnoreCase));
 }

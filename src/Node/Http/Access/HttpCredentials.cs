@@ -16,18 +16,18 @@ internal static class HttpCredentials
         if (request.Headers.ContainsKey(HeaderNames.ForwardedBy))
         {
             // The connection is another node's, which names the original caller in a header.
-            return request.Headers[HeaderNames.Caller] is { Count: 1 } caller && security.IsOfNode(request) ? new("", caller.ToString()) : new("");
+            return request.Headers[HeaderNames.Caller] is { Count: 1 } caller && security.IsFromNode(request) ? new("", caller.ToString()) : new("");
         }
 
         // A browser presents its certificate for any page, so another site's page needs its own token.
         if (security.Certificates?.Clients is not { } clients
-            || request.HttpContext.Connection.ClientCertificate is not { } shown
+            || request.HttpContext.Connection.ClientCertificate is not { } certificate
             || AllowedOrigins.HasAdmitted(request))
         {
             return new("");
         }
 
-        var identity = clients.Identify(shown);
-        return new("", identity.Name, identity.Doubt);
+        var identity = clients.Identify(certificate);
+        return new("", identity.Name, identity.Error);
     }
 }

@@ -9,22 +9,22 @@ namespace RaftCluster.Node.Http.Access;
 internal static class ReadTokens
 {
     /// <summary>Lists all tokens.</summary>
-    public static ValueTask AnswerAsync(Call call) => AnswerAsync(call, null, null);
+    public static ValueTask RespondAsync(Call call) => RespondAsync(call, null, null);
 
     /// <summary>Returns one token.</summary>
-    public static ValueTask AnswerOneAsync(Call call)
+    public static ValueTask RespondWithOneAsync(Call call)
     {
         var problem = TokenPath.Read(call, out var name);
-        return AnswerAsync(call, name, problem);
+        return RespondAsync(call, name, problem);
     }
 
-    public static ValueTask ShowAsync(Call call, Result.TokenFound found)
+    public static ValueTask WriteResponseAsync(Call call, Result.TokenFound found)
     {
         call.SetHeaders(StatusCodes.Status200OK, found.Revision);
         return call.EndJsonAsync(json => WriteMembers(json, found.Token));
     }
 
-    public static ValueTask ShowAsync(Call call, Result.TokensListed tokens)
+    public static ValueTask WriteResponseAsync(Call call, Result.TokensListed tokens)
     {
         call.SetHeaders(StatusCodes.Status200OK, tokens.Revision);
         return call.EndJsonAsync(json =>
@@ -42,12 +42,12 @@ internal static class ReadTokens
         });
     }
 
-    private static ValueTask AnswerAsync(Call call, string? name, Problem? problem)
+    private static ValueTask RespondAsync(Call call, string? name, Problem? problem)
     {
-        problem ??= call.Query.RefuseRest() ?? (call.Options.Condition is { } header
+        problem ??= call.Query.RejectUnknown() ?? (call.Options.Condition is { } header
             ? Problem.Malformed(header, $"{header} is about a row; a token has no entity tag")
             : null);
-        return problem is not null ? call.RefuseAsync(problem) : ReadPath.RunAsync(call, name is null ? new TokenListing() : new TokenLookup(name));
+        return problem is not null ? call.RejectAsync(problem) : ReadPath.RunAsync(call, name is null ? new TokenListing() : new TokenLookup(name));
     }
 
     private static void WriteMembers(Utf8JsonWriter json, NamedToken named)

@@ -19,7 +19,7 @@ internal static class TokenPath
     }
 
     /// <summary>Rejects options that make no sense for a token.</summary>
-    public static Problem? RefuseOptions(RequestOptions options) 
+    public static Problem? RejectOptions(RequestOptions options) 
 {
 if (options.Condition is { } header)
 {
@@ -39,9 +39,9 @@ return null;
 internal static class TokenDelete
 {
     /// <summary>Handles the request.</summary>
-    public static ValueTask AnswerAsync(Call call) =>
-        (TokenPath.Read(call, out var name) ?? call.Query.RefuseRest()
-            ?? TokenPath.RefuseOptions(call.Options)) is { } problem
-            ? call.RefuseAsync(problem)
+    public static ValueTask RespondAsync(Call call) =>
+        (TokenPath.Read(call, out var name) ?? call.Query.RejectUnknown()
+            ?? TokenPath.RejectOptions(call.Options)) is { } problem
+            ? call.RejectAsync(problem)
             : WritePath.RunAsync(call, new TokenRevocation(name), body: default);
 }

@@ -10,21 +10,21 @@ namespace RaftCluster.Node.Http.Access;
 /// <summary><c>PUT /v1/tokens/{name}</c>: creates a token, or replaces the one with that name.</summary>
 internal static class TokenPut
 {
-    private const int Longest = 64 << 10;
-    public const int MostScopes = 64;
+    private const int MaxBodyLength = 64 << 10;
+    public const int MaxScopes = 64;
 
     /// <summary>Handles the request.</summary>
-    public static async ValueTask AnswerAsync(Call call)
+    public static async ValueTask RespondAsync(Call call)
     {
-        var problem = TokenPath.Read(call, out var name) ?? call.Query.RefuseRest()
-            ?? TokenPath.RefuseOptions(call.Options);
-        problem ??= name == Authenticator.NameOfFile
+        var problem = TokenPath.Read(call, out var name) ?? call.Query.RejectUnknown()
+            ?? TokenPath.RejectOptions(call.Options);
+        problem ??= name == Authenticator.FileTokenName
             ? Problem.Malformed("name", $"'{name}' is how the audit log calls the tokens of that file: choose another name")
             : null;
         JsonRequest? request = null;
         if (problem is null)
         {
-            (problem, request) = await JsonRequest.ReadAsync(call, Longest, JsonRequest.Types);
+            (problem, request) = await JsonRequest.ReadAsync(call, MaxBodyLength, JsonRequest.Types);
         }
 
         using (request)
@@ -34,15 +34,15 @@ internal static class TokenPut
             var now = call.Api.Consensus.Clock.GetUtcNow();
             if (problem is null && Read(request!.Json, now, out row, out secret) is { } fault)
             {
-                problem = Refusals.OfInput(fault);
+                problem = Rejections.OfInput(fault);
             }
 
             problem ??= row is null
                 ? null
-                : call.Caller?.RequireNoLonger(row) ?? TokenWrite.CheckScopes(call, name, row);
+                : call.Caller?.RequireNoLaterExpiry(row) ?? TokenWrite.CheckScopes(call, name, row);
 
             await (problem is not null
-                ? call.RefuseAsync(problem)
+                ? call.RejectAsync(problem)
                 : WritePath.RunAsync(call, new TokenWrite(name, row!, secret), request!.Body));
         }
     }
@@ -55,7 +55,7 @@ internal static class TokenPut
         var role = reader.Text("role");
         if (reader.Fault is null && Rights.Read(role) is null)
         {
-            reader.Fail("role", role is null ? $"is missing: one of {string.Join(", ", Rights.Words)}" : $"is one of {string.Join(", ", Rights.Words)}, not '{role}'");
+            reader.Fail("role", role is null ? $"is missing: one of {string.Join(", ", Rights.Names)}" : $"is one of {string.Join(", ", Rights.Names)}, not '{role}'");
         }
 
         var right = Rights.Read(role) ?? Right.None;
@@ -73,7 +73,7 @@ internal static class TokenPut
             reader.Fail("sha256", "is not the SHA-256 of a secret: 64 hexadecimal digits in lower case");
         }
 
-        var expires = ReadEnd(reader, now);
+        var expires = ReadExpiry(reader, now);
         reader.End();
         if (reader.Fault is not null)
         {
@@ -88,7 +88,7 @@ internal static class TokenPut
         return null;
     }
 
-    private static DateTimeOffset? ReadEnd(ObjectReader reader, DateTimeOffset now)
+    private static DateTimeOffset? ReadExpiry(ObjectReader reader, DateTimeOffset now)
     {
         var ttl = reader.Text("ttl");
 var expires = reader.Text("expires");
@@ -120,14 +120,14 @@ var expires = reader.Text("expires");
 
     private static ImmutableArray<Scope> ReadScopes(ObjectReader reader)
     {
-        if (reader.Take("on") is not { } list)
+        if (reader.Optional("on") is not { } list)
         {
             return [];
         }
 
-        if (list.ValueKind != JsonValueKind.Array || list.GetArrayLength() is 0 or > MostScopes)
+        if (list.ValueKind != JsonValueKind.Array || list.GetArrayLength() is 0 or > MaxScopes)
         {
-            reader.Fail("on", $"is no list of 1 to {MostScopes} tables, or beginnings of keys in them, as \"kv/app/\"; left out, the token is for all");
+            reader.Fail("on", $"is no list of 1 to {MaxScopes} tables, or beginnings of keys in them, as \"kv/app/\"; left out, the token is for all");
             return [];
         }
 
@@ -135,12 +135,12 @@ var expires = reader.Text("expires");
         foreach (var item in list.EnumerateArray())
         {
             Scope scope = null!;
-            var wrong = item.ValueKind == JsonValueKind.String
+            var error = item.ValueKind == JsonValueKind.String
                 ? Scope.Read(item.GetString()!, out scope)
                 : $"is {ColumnTypes.Describe(item)}: a string is expected";
-            if (wrong is not null)
+            if (error is not null)
             {
-                reader.Fail(Places.Item("on", read.Count), wrong);
+                reader.Fail(JsonPaths.Item("on", read.Count), error);
                 return [];
             }
 

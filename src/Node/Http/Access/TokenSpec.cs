@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Http.Access;
 /// <summary>Describes <c>/v1/tokens</c>.</summary>
 internal static class TokenSpec
 {
-    private static readonly Schema _role = Words(Rights.Words)
+    private static readonly Schema _role = Words(Rights.Names)
         .Described(
             "monitor sees how the cluster is, read also reads rows, write also writes them, and admin may "
             + "do everything. site opens only the tables that are shared with the site of the token's name.");
@@ -34,7 +34,7 @@ internal static class TokenSpec
 
     private static readonly Schema _newToken = Named("NewToken", ObjectOf(
         Required("role", _role),
-        Optional("on", _scopes.Between(1, TokenPut.MostScopes)),
+        Optional("on", _scopes.Between(1, TokenPut.MaxScopes)),
         Optional("expires", Timestamp, "When it expires."),
         Optional("ttl", Text, "How long it holds, from 1s to 365d, as 8h. It stands instead of expires."),
         Optional(

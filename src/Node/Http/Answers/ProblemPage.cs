@@ -9,11 +9,11 @@ internal static class ProblemPage
     public const string Root = "/problems/";
 
     /// <summary>Handles the request.</summary>
-    public static ValueTask AnswerAsync(Call call)
+    public static ValueTask RespondAsync(Call call)
     {
-        if (call.Query.RefuseRest() is { } problem)
+        if (call.Query.RejectUnknown() is { } problem)
         {
-            return call.RefuseAsync(problem);
+            return call.RejectAsync(problem);
         }
 
         var name = call.Target.Path[Root.Length..];
@@ -27,6 +27,6 @@ internal static class ProblemPage
             }
         }
 
-        return call.RefuseAsync(new Problem(ProblemCode.NoSuchResource, "there is no such problem", "path"));
+        return call.RejectAsync(new Problem(ProblemCode.NoSuchResource, "there is no such problem", "path"));
     }
 }

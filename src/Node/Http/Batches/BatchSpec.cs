@@ -14,7 +14,7 @@ internal static class BatchSpec
         ObjectOf(
             Optional(
                 "idempotencyKey",
-                Text.Between(1, CallerOptions.LongestIdempotencyKey),
+                Text.Between(1, CallerOptions.MaxIdempotencyKeyLength),
                 "The outcome is kept under it, and returned again (replayed) when "
                 + "the item is sent again; another item under the same key is 422.")))
         .Described($"A {OperationForm.List(OperationEffect.WritesRow)} as in a transaction, or a transaction whose operations all write."));
@@ -47,7 +47,7 @@ internal static class BatchSpec
     {
         Description =
             "They share the cost of one request. Not atomic: that is /v1/txn. They are proposed together, in their order. "
-            + $"At most {BatchWrite.MaximumItems:N0} items and {ByteSize.Show(RequestBody.Longest)}. 200 says only that each "
+            + $"At most {BatchWrite.MaximumItems:N0} items and {ByteSize.Format(RequestBody.MaxLength)}. 200 says only that each "
             + "item has its own outcome. A malformed batch is rejected as a whole, and the response names the location: items[3].key.",
         // A fence or another home rejects single items, not the batch.
         Parameters =

@@ -12,13 +12,13 @@ namespace RaftCluster.Node.Http.Batches;
 internal static class PostBatch
 {
     /// <summary>Handles the request.</summary>
-    public static async ValueTask AnswerAsync(Call call)
+    public static async ValueTask RespondAsync(Call call)
     {
-        var problem = call.Query.RefuseRest() ?? RefuseHeaders(call.Options);
+        var problem = call.Query.RejectUnknown() ?? RejectHeaders(call.Options);
         JsonRequest? request = null;
         if (problem is null)
         {
-            (problem, request) = await JsonRequest.ReadAsync(call, RequestBody.Longest, JsonRequest.Types);
+            (problem, request) = await JsonRequest.ReadAsync(call, RequestBody.MaxLength, JsonRequest.Types);
         }
 
         using (request)
@@ -26,16 +26,16 @@ internal static class PostBatch
             BatchItem[] items = [];
             if (problem is null && BatchWrite.Read(request!.Json, call.Api.Options.MaxValue, out items) is { } fault)
             {
-                problem = Refusals.OfInput(fault);
+                problem = Rejections.OfInput(fault);
             }
 
             await (problem is not null
-                ? call.RefuseAsync(problem)
+                ? call.RejectAsync(problem)
                 : HomeRequest.BatchAsync(call, items, request!.Body));
         }
     }
 
-    public static ValueTask ShowAsync(Call call, Result.Batched batch)
+    public static ValueTask WriteResponseAsync(Call call, Result.Batched batch)
     {
         var (revision, items, decisions) = batch;
         call.SetHeaders(StatusCodes.Status200OK, revision);
@@ -67,7 +67,7 @@ internal static class PostBatch
             var status = HttpCodes.StatusOf(problem.Code);
             json.WriteNumber("status", status);
             json.WritePropertyName("problem");
-            call.Write(json, item.Place(problem), status, problem.Revision ?? call.Api.Store.Applied.Revision);
+            call.WriteProblem(json, item.WithItemPath(problem), status, problem.Revision ?? call.Api.Store.Applied.Revision);
         }
         else if (outcome is null)
         {
@@ -79,12 +79,12 @@ internal static class PostBatch
         }
         else
         {
-            json.WriteNumber("status", item.MadeRow(outcome) ? StatusCodes.Status201Created : StatusCodes.Status200OK);
+            json.WriteNumber("status", item.CreatedRow(outcome) ? StatusCodes.Status201Created : StatusCodes.Status200OK);
             item.Write(json, outcome);
         }
     }
 
-    private static Problem? RefuseHeaders(RequestOptions options) 
+    private static Problem? RejectHeaders(RequestOptions options) 
 {
 if (options.IdempotencyKey is not null)
 {

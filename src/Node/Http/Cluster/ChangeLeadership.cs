@@ -12,7 +12,7 @@ internal static class ChangeLeadership
     public static async ValueTask FailOverAsync(Call call)
     {
         var (problem, node, body) = await LeadershipRequest.ReadAsync(call, "to");
-        await (problem is not null ? call.RefuseAsync(problem) : LeadershipRequests.FailOverAsync(call, node, body));
+        await (problem is not null ? call.RejectAsync(problem) : LeadershipRequests.FailOverAsync(call, node, body));
     }
 
     /// <summary>Keeps a node from leading.</summary>
@@ -24,6 +24,6 @@ internal static class ChangeLeadership
     private static async ValueTask SetDrainedAsync(Call call, bool drained)
     {
         var (problem, node, body) = await LeadershipRequest.ReadAsync(call, "node");
-        await (problem is not null ? call.RefuseAsync(problem) : LeadershipRequests.DrainAsync(call, node, drained, body));
+        await (problem is not null ? call.RejectAsync(problem) : LeadershipRequests.DrainAsync(call, node, drained, body));
     }
 }

@@ -12,8 +12,8 @@ internal static class ChangeMembers
     private const int MaximumBody = 4096;
 
     /// <summary>Handles <c>GET /v1/members</c>.</summary>
-    public static ValueTask ShowAsync(Call call) => call.Query.RefuseRest() is { } problem
-        ? call.RefuseAsync(problem)
+    public static ValueTask ListAsync(Call call) => call.Query.RejectUnknown() is { } problem
+        ? call.RejectAsync(problem)
         : ClusterRequests.ChangeMembersAsync(call, change: null, body: default);
 
     /// <summary>Handles <c>POST /v1/members</c>.</summary>
@@ -24,7 +24,7 @@ internal static class ChangeMembers
         problem ??= MemberInput.ReadAddition(fields!, out addition);
         if (problem is not null)
         {
-            await call.RefuseAsync(problem);
+            await call.RejectAsync(problem);
             return;
         }
 
@@ -34,11 +34,11 @@ internal static class ChangeMembers
     /// <summary>Handles <c>PATCH /v1/members/{id}</c>.</summary>
     public static async ValueTask AlterAsync(Call call)
     {
-        var (problem, body, fields) = NameFault(call) is { } fault ? (fault, [], null) : await ReadAsync(call);
-        if (problem is null && MemberInput.StatesPlace(fields!))
+        var (problem, body, fields) = CheckName(call) is { } fault ? (fault, [], null) : await ReadAsync(call);
+        if (problem is null && MemberInput.SpecifiesPlacement(fields!))
         {
-            await (MemberInput.ReadPlace(Routes.MemberOf(call), fields!, out var zone, out var weight) is { } wrong
-                ? call.RefuseAsync(wrong)
+            await (MemberInput.ReadPlacement(Routes.MemberOf(call), fields!, out var zone, out var weight) is { } error
+                ? call.RejectAsync(error)
                 : PlacementRequests.SetMemberAsync(call, Routes.MemberOf(call), zone, weight, body));
             return;
         }
@@ -47,7 +47,7 @@ internal static class ChangeMembers
         problem ??= MemberInput.ReadAlteration(Routes.MemberOf(call), fields!, out alteration);
         if (problem is not null)
         {
-            await call.RefuseAsync(problem);
+            await call.RejectAsync(problem);
             return;
         }
 
@@ -57,10 +57,10 @@ internal static class ChangeMembers
     /// <summary>Handles <c>DELETE /v1/members/{id}</c>.</summary>
     public static ValueTask RemoveAsync(Call call)
     {
-        var unclear = call.Query.TakeSwitch("dead", out var isDead);
-        if ((NameFault(call) ?? unclear ?? call.Query.RefuseRest("dead")) is { } problem)
+        var switchProblem = call.Query.TakeFlag("dead", out var isDead);
+        if ((CheckName(call) ?? switchProblem ?? call.Query.RejectUnknown("dead")) is { } problem)
         {
-            return call.RefuseAsync(problem);
+            return call.RejectAsync(problem);
         }
 
         var removal = new MemberChange.Remove(Routes.MemberOf(call)) { IsDead = isDead };
@@ -68,11 +68,11 @@ internal static class ChangeMembers
     }
 
     /// <summary>Handles <c>POST /v1/cluster/upgrade</c>.</summary>
-    public static ValueTask FinishUpgradeAsync(Call call) => call.Query.RefuseRest() is { } problem
-        ? call.RefuseAsync(problem)
+    public static ValueTask FinishUpgradeAsync(Call call) => call.Query.RejectUnknown() is { } problem
+        ? call.RejectAsync(problem)
         : ClusterRequests.ChangeMembersAsync(call, new MemberChange.Raise(EntryCodec.Format), body: default);
 
-    public static ValueTask ShowMembersAsync(Call call, Result.MembersListed members)
+    public static ValueTask WriteResponseAsync(Call call, Result.MembersListed members)
     {
         var body = JsonSerializer.SerializeToUtf8Bytes(members.Body, MembersJson.Default.MembersBody);
         call.SetHeaders(members.IsAdded ? StatusCodes.Status201Created : StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
@@ -81,14 +81,14 @@ internal static class ChangeMembers
         return call.EndAsync(body);
     }
 
-    private static Problem? NameFault(Call call) => Routes.MemberOf(call) is var id && NodeName.IsValid(id)
+    private static Problem? CheckName(Call call) => Routes.MemberOf(call) is var id && NodeName.IsValid(id)
         ? null
         : Problem.Malformed("id", $"the id '{id}' is no member's name: {NodeName.Form}");
 
     /// <summary>Returns the raw body, for forwarding to the leader, and its parsed fields.</summary>
     private static async ValueTask<(Problem? Problem, byte[] Body, Dictionary<string, string>? Fields)> ReadAsync(Call call)
     {
-        if (call.Query.RefuseRest() is { } unknown)
+        if (call.Query.RejectUnknown() is { } unknown)
         {
             return (unknown, [], null);
         }

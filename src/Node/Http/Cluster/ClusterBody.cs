@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Http;
 internal sealed record ClusterBody(
     [Described(HexDigits = 16)] string Id,
     string Name,
-    [Described(Least = 1)] int Epoch,
+    [Described(Minimum = 1)] int Epoch,
     string Node,
     [Described(Words = typeof(Role))] string Role,
     [property: JsonIgnore(Condition = Never)] LeaderBody? Leader,
@@ -33,7 +33,7 @@ internal sealed record ClusterBody(
     [Described("Whether this node avoids leadership, for maintenance.")] bool Drained,
     [Described("Why this node is being rebuilt from the others; absent when it is not. Until then it gives no vote and serves no read by itself.")]
     string? Rebuilding,
-    [Described("Of how many tables without a leader the others have yet to fill this node's replica.", Least = 0)]
+    [Described("Of how many tables without a leader the others have yet to fill this node's replica.", Minimum = 0)]
     int IncompleteCopies,
     [Described("The entry by which the members are what they are; 0 while they are those the cluster began with.")] long ConfigurationIndex,
     DiskBody? Disk,
@@ -55,7 +55,7 @@ internal sealed record ClusterMemberBody(
     [Described("Its disk space, as last reported; only the leader knows.")] RoomBody? Disk,
     [Described("A snapshot on its way to this member, or into the queried node when it is this member; absent otherwise.")] SnapshotBody? Snapshot);
 
-internal sealed record RoomBody([Described("Its free bytes.", Least = 0)] long Free, bool Low);
+internal sealed record RoomBody([Described("Its free bytes.", Minimum = 0)] long Free, bool Low);
 
 internal sealed record SnapshotBody(
     long Index,
@@ -66,20 +66,20 @@ internal sealed record SnapshotBody(
 [Described("The contents of a node's disk, by kind, in bytes; the sizes are at most 2 s old.", Name = "Disk")]
 internal sealed record DiskBody(
     [Described("The node's data folder.")] string Folder,
-    [Described("The disk's size.", Least = 0)] long Total,
-    [Described("The free space.", Least = 0)] long Free,
-    [Described("The space that is to stay free: --disk-reserve.", Least = 0)] long Reserve,
-    [Described("The space that must be free beside the reserve, for rewriting files.", Least = 0)] long Working,
+    [Described("The disk's size.", Minimum = 0)] long Total,
+    [Described("The free space.", Minimum = 0)] long Free,
+    [Described("The space that is to stay free: --disk-reserve.", Minimum = 0)] long Reserve,
+    [Described("The space that must be free beside the reserve, for rewriting files.", Minimum = 0)] long Working,
     [Described("Whether there is less than both, or was and has not become an eighth of the reserve more: then only writes that free space are accepted.")]
     bool Low,
-    [Described("The log, the term and the vote.", Least = 0)] long Log,
-    [Described("The log's next file, kept ready.", Least = 0)] long Spare,
-    [Described("The rows with their history.", Least = 0)] long Rows,
-    [Described("The replica of the tables without a leader, with its log.", Least = 0)] long Copies,
-    [Described("Snapshots that are being received, and what copies that are being sent hold alone.", Least = 0)] long Snapshots,
-    [Described("Logs and copies that were set aside as damaged.", Least = 0)] long Aside,
-    [Described("The folder backups.", Least = 0)] long Backups,
-    [Described("All else.", Least = 0)] long Other);
+    [Described("The log, the term and the vote.", Minimum = 0)] long Log,
+    [Described("The log's next file, kept ready.", Minimum = 0)] long Spare,
+    [Described("The rows with their history.", Minimum = 0)] long Rows,
+    [Described("The replica of the tables without a leader, with its log.", Minimum = 0)] long Copies,
+    [Described("Snapshots that are being received, and what copies that are being sent hold alone.", Minimum = 0)] long Snapshots,
+    [Described("Logs and copies that were set aside as damaged.", Minimum = 0)] long Aside,
+    [Described("The folder backups.", Minimum = 0)] long Backups,
+    [Described("All else.", Minimum = 0)] long Other);
 
 [Described("The backups that this node makes by itself; absent when it makes none.", Name = "Backup")]
 internal sealed record BackupBody(
@@ -99,5 +99,5 @@ internal sealed record BackupBody(
 internal sealed record LoadBody(
     [Described("Those that only read; null when there were none.")][property: JsonIgnore(Condition = Never)] LatencyBody? Reads,
     [Described("Those that were to change something; null when there were none.")][property: JsonIgnore(Condition = Never)] LatencyBody? Writes,
-    [Described("How many of both returned a status of 500 or more.", Least = 0)] long Failed,
+    [Described("How many of both returned a status of 500 or more.", Minimum = 0)] long Failed,
     [Described("How long the log's syncs took; null when there were none.")][property: JsonIgnore(Condition = Never)] LatencyBody? Syncs);

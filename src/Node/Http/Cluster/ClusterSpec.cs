@@ -17,8 +17,8 @@ internal static class ClusterSpec
             Required("role", WordsOf<MemberRole>()),
             Required("url", Url),
             Required("tookMs", Number, "How long its response took, in milliseconds."),
-            Optional("view", TypeSchema.Of(AnswerJson.Default.ClusterBody), "Its response; absent when it gave none."),
-            Optional("report", TypeSchema.Of(AnswerJson.Default.NodeBody), "With reports: what it says of itself."),
+            Optional("view", TypeSchema.Of(ResponseJson.Default.ClusterBody), "Its response; absent when it gave none."),
+            Optional("report", TypeSchema.Of(ResponseJson.Default.NodeBody), "With reports: what it says of itself."),
             Optional("clockOffsetMs", Number, "With a report: how far its clock is ahead of this node's."),
             Optional("clockDoubtMs", Number, "How far off that may be."),
             Optional("failure", Text, "Why there is no view; absent when there is one.")))))
@@ -27,7 +27,7 @@ internal static class ClusterSpec
     public static EndpointSpec Get() => new("getCluster", "How this node sees the cluster.")
     {
         Parameters = RequestHeaders.OfNode,
-        Responses = [new(200, "Its view, now.", Body.Json(AnswerJson.Default.ClusterBody))],
+        Responses = [new(200, "Its view, now.", Body.Json(ResponseJson.Default.ClusterBody))],
     };
 
     public static EndpointSpec Survey() => new("getClusterNodes", "Every member's own view of the cluster, collected by this node.")
@@ -48,7 +48,7 @@ internal static class ClusterSpec
         Description = "Any node accepts this request.",
         Parameters = RequestHeaders.OfNode,
         Body = Naming("to", "The node that is to lead; the one that has the most of the log when none is named."),
-        Responses = [new(200, "That node leads.", Body.Json(AnswerJson.Default.LeadershipBody))],
+        Responses = [new(200, "That node leads.", Body.Json(ResponseJson.Default.LeadershipBody))],
         Problems = [LeaderNotChanged, NoLeader],
     };
 
@@ -57,7 +57,7 @@ internal static class ClusterSpec
     {
         Parameters = RequestHeaders.OfNode,
         Body = Naming("to", "The node that is to stand; the receiving node when none is named."),
-        Responses = [new(200, "That node leads.", Body.Json(AnswerJson.Default.LeadershipBody))],
+        Responses = [new(200, "That node leads.", Body.Json(ResponseJson.Default.LeadershipBody))],
         Problems = [LeaderNotChanged, NoLeader],
     };
 
@@ -68,7 +68,7 @@ internal static class ClusterSpec
         Description = "It votes and replicates, and stays drained over restarts.",
         Parameters = RequestHeaders.OfNode,
         Body = Naming("node", "The node; the receiving node when none is named."),
-        Responses = [new(200, "It is drained, and does not lead.", Body.Json(AnswerJson.Default.DrainedBody))],
+        Responses = [new(200, "It is drained, and does not lead.", Body.Json(ResponseJson.Default.DrainedBody))],
         Problems = [LeaderNotChanged, NoLeader],
     };
 
@@ -76,7 +76,7 @@ internal static class ClusterSpec
     {
         Parameters = RequestHeaders.OfNode,
         Body = Naming("node", "The node; the receiving node when none is named."),
-        Responses = [new(200, "It is not drained.", Body.Json(AnswerJson.Default.DrainedBody))],
+        Responses = [new(200, "It is not drained.", Body.Json(ResponseJson.Default.DrainedBody))],
         Problems = [LeaderNotChanged, NoLeader],
     };
 

@@ -14,49 +14,49 @@ namespace RaftCluster.Node.Http;
 internal static class ClusterSurvey
 {
     /// <summary>Handles the request.</summary>
-    public static async ValueTask AnswerAsync(Call call)
+    public static async ValueTask RespondAsync(Call call)
     {
-        if ((call.Query.TakeSwitch("reports", out var withReports) ?? call.Query.RefuseRest("reports")) is { } problem)
+        if ((call.Query.TakeFlag("reports", out var withReports) ?? call.Query.RejectUnknown("reports")) is { } problem)
         {
-            await call.RefuseAsync(problem);
+            await call.RejectAsync(problem);
             return;
         }
 
         var api = call.Api;
-        var (at, answers) = await api.Survey.NewestAsync(api, (member, cancellation) => FetchAsync(api, member, cancellation)).WaitAsync(call.Aborted);
-        var reports = await Task.WhenAll(answers.Select(answer => withReports && answer.View is not null
-            ? ReportOfAsync(api, answer)
+        var (at, responses) = await api.Survey.NewestAsync(api, (member, cancellation) => FetchAsync(api, member, cancellation)).WaitAsync(call.Aborted);
+        var reports = await Task.WhenAll(responses.Select(response => withReports && response.View is not null
+            ? ReportOfAsync(api, response)
             : Task.FromResult<Report?>(null)));
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         call.Response.ContentType = "application/json";
         call.Response.Headers.CacheControl = "no-store";
-        await call.EndAsync(Show(api, at, answers, reports));
+        await call.EndAsync(ToJson(api, at, responses, reports));
     }
 
     private static ValueTask<byte[]> FetchAsync(HttpServices api, Member member, CancellationToken cancellation) =>
-        member.Id == api.Options.Node ? ClusterView.ReadAsync(api, cancellation) : api.Forwarder.AskAsync(member, "/v1/cluster", cancellation);
+        member.Id == api.Options.Node ? ClusterView.ReadAsync(api, cancellation) : api.Forwarder.QueryAsync(member, "/v1/cluster", cancellation);
 
     /// <returns>Null when the member did not respond in time.</returns>
     private static async Task<Report?> ReportOfAsync(HttpServices api, MemberReply member)
     {
         using var limit = new CancellationTokenSource(MemberSurvey.TimeLimit, api.Time);
-        var askedAt = api.Diagnosis.Now;
-        var begun = api.Time.GetTimestamp();
+        var requestedAt = api.Diagnosis.Now;
+        var started = api.Time.GetTimestamp();
         try
         {
-            var body = await api.Forwarder.AskAsync(member.Status.Member, "/v1/node", limit.Token);
-            var half = api.Time.GetElapsedTime(begun) / 2;
+            var body = await api.Forwarder.QueryAsync(member.Status.Member, "/v1/node", limit.Token);
+            var halfRoundTrip = api.Time.GetElapsedTime(started) / 2;
             using var json = JsonDocument.Parse(body);
-            return new Report(body, json.RootElement.GetProperty("now").GetDateTimeOffset() - (askedAt + half), half);
+            return new Report(body, json.RootElement.GetProperty("now").GetDateTimeOffset() - (requestedAt + halfRoundTrip), halfRoundTrip);
         }
-        catch (Exception none) when (none is HttpRequestException or SocketException or IOException
+        catch (Exception exception) when (exception is HttpRequestException or SocketException or IOException
             or OperationCanceledException or JsonException or KeyNotFoundException)
         {
             return null;
         }
     }
 
-    private static byte[] Show(HttpServices api, DateTimeOffset at, MemberReply[] answers, Report?[] reports)
+    private static byte[] ToJson(HttpServices api, DateTimeOffset at, MemberReply[] responses, Report?[] reports)
     {
         var body = new ArrayBufferWriter<byte>(4096);
         using (var json = new Utf8JsonWriter(body))
@@ -65,22 +65,22 @@ internal static class ClusterSurvey
             json.WriteString("node", api.Options.Node);
             json.WriteString("at", at);
             json.WriteStartArray("nodes");
-            foreach (var (answer, report) in answers.Zip(reports))
+            foreach (var (response, report) in responses.Zip(reports))
             {
-                var member = answer.Status;
+                var member = response.Status;
                 json.WriteStartObject();
                 json.WriteString("id", member.Member.Id);
                 json.WriteString("role", MemberWords.Of(member.Configured.Role));
-                json.WriteString("url", Addresses.Show(member.Member.Url));
-                json.WriteNumber("tookMs", Math.Round((decimal)answer.Took.TotalMilliseconds, 3));
-                if (answer.View is { } view)
+                json.WriteString("url", Addresses.Format(member.Member.Url));
+                json.WriteNumber("tookMs", Math.Round((decimal)response.Elapsed.TotalMilliseconds, 3));
+                if (response.View is { } view)
                 {
                     json.WritePropertyName("view");
                     json.WriteRawValue(view);
                 }
                 else
                 {
-                    json.WriteString("failure", answer.Failure);
+                    json.WriteString("failure", response.Failure);
                 }
 
                 if (report is not null)
@@ -88,7 +88,7 @@ internal static class ClusterSurvey
                     json.WritePropertyName("report");
                     json.WriteRawValue(report.Body);
                     json.WriteNumber("clockOffsetMs", LatencyBody.Milliseconds(report.ClockOffset));
-                    json.WriteNumber("clockDoubtMs", LatencyBody.Milliseconds(report.ClockDoubt));
+                    json.WriteNumber("clockDoubtMs", LatencyBody.Milliseconds(report.ClockUncertainty));
                 }
 
                 json.WriteEndObject();
@@ -102,5 +102,5 @@ internal static class ClusterSurvey
     }
 
     /// <summary>A member's response to <c>GET /v1/node</c>, and how far its clock is ahead of this node's.</summary>
-    private sealed record Report(byte[] Body, TimeSpan ClockOffset, TimeSpan ClockDoubt);
+    private sealed record Report(byte[] Body, TimeSpan ClockOffset, TimeSpan ClockUncertainty);
 }

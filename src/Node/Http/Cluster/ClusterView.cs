@@ -13,11 +13,11 @@ namespace RaftCluster.Node.Http;
 internal static class ClusterView
 {
     /// <summary>Handles the request.</summary>
-    public static async ValueTask AnswerAsync(Call call)
+    public static async ValueTask RespondAsync(Call call)
     {
-        if (call.Query.RefuseRest() is { } problem)
+        if (call.Query.RejectUnknown() is { } problem)
         {
-            await call.RefuseAsync(problem);
+            await call.RejectAsync(problem);
             return;
         }
 
@@ -45,39 +45,39 @@ var load = api.Diagnosis.Load;
             status.LeaderUnreachable, status.Term,
             status.FirstIndex, status.LastIndex, status.CommitIndex,
             applied.Index, applied.Revision, KeptHistory.OldestRevision(api), applied.StateHash.ToString(),
-            Product.Version, Product.Started, Environment.ProcessId, status.StateVersion, status.OwnStateVersion,
-            HttpCodes.Text(status.Failover), status.IsDrained, status.Rebuilding, api.Leaderless?.Incomplete ?? 0,
+            Product.Version, Product.Started, Environment.ProcessId, status.StateVersion, status.LocalStateVersion,
+            HttpCodes.Text(status.Failover), status.IsDrained, status.Rebuilding, api.Leaderless?.IncompleteTables ?? 0,
             status.Configuration,
-            Disk: usage is null ? null : Show(space!, usage),
-            Members: [.. status.Members.Select(member => Show(member, status.LastIndex))],
-            Backup: api.Backups.Report is { } report ? Show(report) : null,
+            Disk: usage is null ? null : ToBody(space!, usage),
+            Members: [.. status.Members.Select(member => ToBody(member, status.LastIndex))],
+            Backup: api.Backups.Report is { } report ? ToBody(report) : null,
             Load: new(LatencyBody.Of(load.Reads.Read()), LatencyBody.Of(load.Writes.Read()), load.Failed, LatencyBody.Of(api.Diagnosis.Syncs.Read())));
-        return JsonSerializer.SerializeToUtf8Bytes(body, AnswerJson.Default.ClusterBody);
+        return JsonSerializer.SerializeToUtf8Bytes(body, ResponseJson.Default.ClusterBody);
     }
 
-    private static DiskBody Show(NodeSpace space, DiskUsage usage)
+    private static DiskBody ToBody(NodeSpace space, DiskUsage usage)
     {
-        var room = space.Room;
+        var freeSpace = space.Current;
         return new(
-            space.Folder, room.Total, room.Free, room.Reserve, room.Working, room.IsLow,
+            space.Folder, freeSpace.Total, freeSpace.Free, freeSpace.Reserve, freeSpace.Working, freeSpace.IsLow,
             usage.Log, usage.Spare, usage.Rows, usage.Copies, usage.Snapshots, usage.Aside, usage.Backups, usage.Other);
     }
 
-    private static BackupBody Show(BackupReport report)
+    private static BackupBody ToBody(BackupReport report)
     {
         var (folder, newest, next, error) = report;
         var header = newest?.Header;
         return new(folder, Path.GetFileName(newest?.Path), header?.Kind, header?.CreatedAt.UtcDateTime, header?.Revision, newest?.Bytes, next?.UtcDateTime, error);
     }
 
-    private static ClusterMemberBody Show(MemberStatus status, long lastIndex)
+    private static ClusterMemberBody ToBody(MemberStatus status, long lastIndex)
     {
         var member = MemberBody.Of(status, lastIndex);
         return new(
             member.Id, member.Role, member.Url, member.Peer, member.MatchIndex, member.Lag, member.LastContactMs, status.StateVersion,
-            Disk: status.Room is { } room ? new(room.Free, room.IsLow) : null,
+            Disk: status.DiskSpace is { } freeSpace ? new(freeSpace.Free, freeSpace.IsLow) : null,
             Snapshot: status.Snapshot is { } snapshot
-                ? new(snapshot.Index, snapshot.Sent, snapshot.Total, snapshot.LacksRoom)
+                ? new(snapshot.Index, snapshot.Sent, snapshot.Total, snapshot.LacksSpace)
                 : null);
     }
 }

@@ -9,47 +9,47 @@ internal static class HealthPages
     private const string Leaderless = "leaderless";
 
     /// <summary>Handles <c>GET /livez</c>.</summary>
-    public static ValueTask AnswerLiveAsync(Call call) =>
-        AnswerAsync(call, "livez", static _ => [new Check("process", null)]);
+    public static ValueTask RespondWithLiveAsync(Call call) =>
+        RespondAsync(call, "livez", static _ => [new Check("process", null)]);
 
     /// <summary>Handles <c>GET /readyz</c>.</summary>
-    public static ValueTask AnswerReadyAsync(Call call)
+    public static ValueTask RespondWithReadyAsync(Call call)
     {
-        if (call.Query.TakeSwitch(Leaderless, out var leaderless) is { } problem)
+        if (call.Query.TakeFlag(Leaderless, out var leaderless) is { } problem)
         {
-            return call.RefuseAsync(problem);
+            return call.RejectAsync(problem);
         }
 
         // Waiting clients probe often, so they can exclude the check that costs a sync.
         var health = call.Api.Health;
-        return AnswerAsync(
+        return RespondAsync(
             call,
             "readyz",
-            excluded => leaderless ? health.LeaderlessChecks() : health.Checks(triesDisk: !excluded.Contains("store")),
+            excluded => leaderless ? health.LeaderlessChecks() : health.Checks(probesDisk: !excluded.Contains("store")),
             Leaderless);
     }
 
-    private static ValueTask AnswerAsync(
-        Call call, string name, Func<List<string>, Check[]> make, params string[] taken)
+    private static ValueTask RespondAsync(
+        Call call, string name, Func<List<string>, Check[]> runChecks, params string[] otherParameters)
     {
         // etcd's probes call the check of the leader "linearizable_read".
         var excluded = call.Query.TakeAll("exclude").Select(
             static check => check == "linearizable_read" ? "leader" : check).ToList();
-        var problem = call.Query.TakeSwitch("verbose", out var verbose)
-            ?? call.Query.RefuseRest(["verbose", "exclude", .. taken]);
+        var problem = call.Query.TakeFlag("verbose", out var verbose)
+            ?? call.Query.RejectUnknown(["verbose", "exclude", .. otherParameters]);
         if (problem is not null)
         {
-            return call.RefuseAsync(problem);
+            return call.RejectAsync(problem);
         }
 
-        var checks = Array.FindAll(make(excluded), check => !excluded.Contains(check.Name));
-        var failed = Array.Exists(checks, check => check.Wrong is not null);
+        var checks = Array.FindAll(runChecks(excluded), check => !excluded.Contains(check.Name));
+        var failed = Array.Exists(checks, check => check.Error is not null);
         var text = new StringBuilder();
         foreach (var check in checks)
         {
-            if (check.Wrong is not null)
+            if (check.Error is not null)
             {
-                text.Append("[-]").Append(check.Name).Append(": ").Append(check.Wrong).Append('\n');
+                text.Append("[-]").Append(check.Name).Append(": ").Append(check.Error).Append('\n');
             }
             else if (verbose)
             {

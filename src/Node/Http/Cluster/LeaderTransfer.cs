@@ -6,9 +6,9 @@ namespace RaftCluster.Node.Http;
 internal static class LeaderTransfer
 {
     /// <summary>Handles the request, on any node.</summary>
-    public static async ValueTask AnswerAsync(Call call)
+    public static async ValueTask RespondAsync(Call call)
     {
         var (problem, to, body) = await LeadershipRequest.ReadAsync(call, "to");
-        await (problem is not null ? call.RefuseAsync(problem) : LeadershipRequests.TransferAsync(call, to, body));
+        await (problem is not null ? call.RejectAsync(problem) : LeadershipRequests.TransferAsync(call, to, body));
     }
 }

@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Http;
 /// </summary>
 internal static class LeadershipRequest
 {
-    private const int Longest = 4096;
+    private const int MaxBodyLength = 4096;
 
     /// <summary>Reads and parses the body.</summary>
     /// <param name="call">The request.</param>
@@ -17,7 +17,7 @@ internal static class LeadershipRequest
     /// <returns>The error, or else the id (null if none is given) and the raw body for forwarding.</returns>
     public static async ValueTask<(Problem? Problem, string? Node, byte[] Body)> ReadAsync(Call call, string name)
     {
-        if (call.Query.RefuseRest() is { } rest)
+        if (call.Query.RejectUnknown() is { } rest)
         {
             return (rest, null, []);
         }
@@ -28,7 +28,7 @@ internal static class LeadershipRequest
             return (problem, null, []);
         }
 
-        if (body.Length > Longest)
+        if (body.Length > MaxBodyLength)
         {
             return (Malformed(name), null, []);
         }
@@ -47,18 +47,18 @@ internal static class LeadershipRequest
 
         if (StrictJson.Check(body) is { } fault)
         {
-            return Refusals.OfInput(fault);
+            return Rejections.OfInput(fault);
         }
 
         using var document = JsonDocument.Parse(body, StrictJson.Options);
         var reader = new ObjectReader(document.RootElement, inTextOrder: true);
-        node = reader.Kind(name) == JsonValueKind.Null ? reader.Take(name)?.GetString() : reader.Text(name);
+        node = reader.Kind(name) == JsonValueKind.Null ? reader.Optional(name)?.GetString() : reader.Text(name);
         reader.End();
         return reader.Fault switch
         {
             null => null,
-            { Place: var place } when place.Length == 0 || place == name => Malformed(name),
-            var unknown => Refusals.OfInput(unknown),
+            { Path: var place } when place.Length == 0 || place == name => Malformed(name),
+            var unknown => Rejections.OfInput(unknown),
         };
     }
 

@@ -8,25 +8,25 @@ internal static class MetricsPage
     private const string OpenMetrics = "application/openmetrics-text";
 
     /// <summary>Handles the request.</summary>
-    public static async ValueTask AnswerAsync(Call call)
+    public static async ValueTask RespondAsync(Call call)
     {
-        if (call.Query.RefuseRest() is { } problem)
+        if (call.Query.RejectUnknown() is { } problem)
         {
-            await call.RefuseAsync(problem);
+            await call.RejectAsync(problem);
             return;
         }
 
-        var open = call.Request.Headers.Accept.ToString().Contains(OpenMetrics, StringComparison.OrdinalIgnoreCase);
+        var isOpenMetrics = call.Request.Headers.Accept.ToString().Contains(OpenMetrics, StringComparison.OrdinalIgnoreCase);
         // Collect the complete page before sending any of it, so that a failure gives an error and not half a page.
         using var page = new MemoryStream();
-        using (await call.Node.ScrapeTurns.AcquireAsync(call.Caller?.Name ?? "", cost: 1, call.Aborted))
+        using (await call.Node.ScrapeQueue.AcquireAsync(call.Caller?.Name ?? "", cost: 1, call.Aborted))
         {
             page.Capacity = 64 << 10;
-            await call.Api.Diagnosis.Metrics.WriteAsync(page, open, call.Aborted);
+            await call.Api.Diagnosis.Metrics.WriteAsync(page, isOpenMetrics, call.Aborted);
         }
 
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
-        call.Response.ContentType = NodeMetrics.ContentType(open);
+        call.Response.ContentType = NodeMetrics.ContentType(isOpenMetrics);
         call.Response.Headers.CacheControl = "no-store";
         await call.EndAsync(page.GetBuffer().AsSpan(0, (int)page.Length));
     }

@@ -62,10 +62,10 @@ internal sealed record CertificateBody(string Subject, DateTime NotBefore, DateT
 
 [Described("How long something took lately, of the last 1,024 times, in milliseconds.", Name = "Latency")]
 internal sealed record LatencyBody(
-    [Described("How often it was done since the node's start.", Least = 0)] long Count, decimal P50Ms, decimal P99Ms, decimal MaxMs)
+    [Described("How often it was done since the node's start.", Minimum = 0)] long Count, decimal P50Ms, decimal P99Ms, decimal MaxMs)
 {
     public static LatencyBody? Of(Latency? latency) =>
-        latency is null ? null : new(latency.Count, Milliseconds(latency.Median), Milliseconds(latency.High), Milliseconds(latency.Longest));
+        latency is null ? null : new(latency.Count, Milliseconds(latency.Median), Milliseconds(latency.High), Milliseconds(latency.MaxDuration));
 
     public static decimal Milliseconds(TimeSpan time) => Math.Round((decimal)time.TotalMilliseconds, 3);
 }

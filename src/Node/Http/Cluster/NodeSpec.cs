@@ -17,12 +17,12 @@ internal static class NodeSpec
     public static EndpointSpec Get() => new("getNode", "This node's versions, measurements, and settings without secrets.")
     {
         Parameters = RequestHeaders.OfNode,
-        Responses = [new(200, "The node's report.", Body.Json(AnswerJson.Default.NodeBody))],
+        Responses = [new(200, "The node's report.", Body.Json(ResponseJson.Default.NodeBody))],
     };
 
     public static EndpointSpec GetLog() => new("getNodeLog", "The newest lines of this node's log.")
     {
-        Parameters = [InQuery("lines", Int.Between(1, LogRing.Kept).Default(LogRing.Kept), "How many at most."), .. RequestHeaders.OfNode],
+        Parameters = [InQuery("lines", Int.Between(1, LogRing.Capacity).Default(LogRing.Capacity), "How many at most."), .. RequestHeaders.OfNode],
         Responses = [new(200, "The lines.", Body.Of(Text, "text/plain"))],
     };
 

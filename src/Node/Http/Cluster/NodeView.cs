@@ -15,37 +15,37 @@ namespace RaftCluster.Node.Http;
 internal static class NodeView
 {
     /// <summary>Handles <c>GET /v1/node</c>.</summary>
-    public static ValueTask AnswerAsync(Call call)
+    public static ValueTask RespondAsync(Call call)
     {
-        if (call.Query.RefuseRest() is { } problem)
+        if (call.Query.RejectUnknown() is { } problem)
         {
-            return call.RefuseAsync(problem);
+            return call.RejectAsync(problem);
         }
 
         var api = call.Api;
         call.SetHeaders(StatusCodes.Status200OK, api.Store.Applied.Revision);
         call.Response.ContentType = "application/json";
         call.Response.Headers.CacheControl = "no-store";
-        return call.EndAsync(JsonSerializer.SerializeToUtf8Bytes(Read(api), AnswerJson.Default.NodeBody));
+        return call.EndAsync(JsonSerializer.SerializeToUtf8Bytes(Read(api), ResponseJson.Default.NodeBody));
     }
 
     /// <summary>Handles <c>GET /v1/node/log</c>.</summary>
-    public static ValueTask AnswerLogAsync(Call call)
+    public static ValueTask RespondWithLogAsync(Call call)
     {
         if (call.Caller is { IsLimited: true } limited)
         {
-            return call.RefuseAsync(limited.Beyond("the log, which names others' keys, tokens and addresses"));
+            return call.RejectAsync(limited.OutOfScope("the log, which names others' keys, tokens and addresses"));
         }
 
-        var stated = call.Query.Take("lines");
-        if ((stated is null ? LogRing.Kept : Numbers.Read(stated, 1, LogRing.Kept)) is not { } lines)
+        var linesText = call.Query.Take("lines");
+        if ((linesText is null ? LogRing.Capacity : Numbers.Read(linesText, 1, LogRing.Capacity)) is not { } lines)
         {
-            return call.RefuseAsync(Problem.Malformed("lines", $"lines is an integer from 1 to {LogRing.Kept}"));
+            return call.RejectAsync(Problem.Malformed("lines", $"lines is an integer from 1 to {LogRing.Capacity}"));
         }
 
-        if (call.Query.RefuseRest("lines") is { } problem)
+        if (call.Query.RejectUnknown("lines") is { } problem)
         {
-            return call.RefuseAsync(problem);
+            return call.RejectAsync(problem);
         }
 
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
@@ -69,47 +69,47 @@ var status = api.Consensus.Status;
             History: new(history.Oldest, history.Newest, history.OldestAt),
             FirstWriteAt: TimeOf(status.FirstWriteTime),
             LastWriteAt: TimeOf(api.Store.Applied.Time),
-            Copies: ReadCopy(api),
-            Certificate: options.Security.Certificates?.Own is { } own ? new(own.Subject, own.NotBefore.ToUniversalTime(), own.NotAfter.ToUniversalTime()) : null,
+            Copies: ReadReplica(api),
+            Certificate: options.Security.Certificates?.Certificate is { } own ? new(own.Subject, own.NotBefore.ToUniversalTime(), own.NotAfter.ToUniversalTime()) : null,
             ElectionTimeoutMs: LatencyBody.Milliseconds(options.ElectionTimeout),
             HeartbeatIntervalMs: LatencyBody.Milliseconds(options.HeartbeatInterval),
             MaxClockSkewMs: LatencyBody.Milliseconds(options.MaxClockSkew),
             KeepHistoryMs: (long?)options.KeepHistory?.TotalMilliseconds,
             KeepRevisions: options.KeepRevisions,
             HeapBytes: api.Budgets.Plan.Heap,
-            Budgets: [.. api.Budgets.All.Select(Show)],
-            Options: options.StatedValues.ToDictionary(option => option.Name, option => ShownOptions.Show(option.Name, option.Value)));
+            Budgets: [.. api.Budgets.All.Select(ToBody)],
+            Options: options.SpecifiedValues.ToDictionary(option => option.Name, option => OptionRedaction.Redact(option.Name, option.Value)));
     }
 
-    private static BudgetBody Show(MemoryBudget pool) => new(
+    private static BudgetBody ToBody(MemoryBudget pool) => new(
         pool.Name, pool.Unit == BudgetUnit.Bytes ? "bytes" : "files",
         pool.Used, pool.Guaranteed, pool.Limit, pool.Rejected);
 
     private static DateTimeOffset? TimeOf(long microseconds) =>
         microseconds > 0 ? UnixTime.FromMicroseconds(microseconds) : null;
 
-    private static OwnCopyBody? ReadCopy(HttpServices api) =>
+    private static OwnCopyBody? ReadReplica(HttpServices api) =>
         api.Leaderless is { } node && (node.Tables.Leaderless.Count > 0 || node.LostFiles.Length > 0)
-            ? ReadCopy(api, node, node.Waiting)
+            ? ReadReplica(api, node, node.PendingHints)
             : null;
 
-    private static OwnCopyBody ReadCopy(
+    private static OwnCopyBody ReadReplica(
         HttpServices api, RaftCluster.Node.Replication.Leaderless.LeaderlessNode node,
         IReadOnlyDictionary<string, int> waiting) => new(
-        node.Incomplete,
+        node.IncompleteTables,
         api.Options.CompareEvery.TotalMilliseconds,
-        [.. node.Compared.Select(
+        [.. node.ComparisonAges.Select(
             peer => new CopyPeerBody(
                 peer.Node, waiting.GetValueOrDefault(peer.Node), Math.Round(peer.Age.TotalMilliseconds)))],
         [.. node.Tables.Placed.Where(_ => api.Consensus.Leadership.Role == RaftCluster.Node.Consensus.Role.Leader)
             .Select(node.Placement.Report).OfType<RaftCluster.Node.Replication.Leaderless.PlacementReport>()
             .Select(one => new PlacedBody(
                 one.Table.Name, one.Moving + one.Waiting, one.IsPaused, [.. one.Warnings],
-                one.CountUnavailable(Heard(api))))],
+                one.CountUnavailable(ReachableMembers(api))))],
         node.LostFiles);
 
     /// <summary>This node, and the members that responded to it within five election timeouts.</summary>
-    private static HashSet<string> Heard(HttpServices api) =>
+    private static HashSet<string> ReachableMembers(HttpServices api) =>
     [
         api.Options.Node,
         .. api.Consensus.Status.Members

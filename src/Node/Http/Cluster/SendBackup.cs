@@ -15,11 +15,11 @@ internal static class SendBackup
     private const string Digest = "Content-Digest";
 
     /// <summary>Handles the request.</summary>
-    public static async ValueTask AnswerAsync(Call call)
+    public static async ValueTask RespondAsync(Call call)
     {
-        if ((ReadSince(call, out var since) ?? call.Query.RefuseRest(Since) ?? Refuse(call.Options)) is { } wrong)
+        if ((ReadSince(call, out var since) ?? call.Query.RejectUnknown(Since) ?? CheckOptions(call.Options)) is { } error)
         {
-            await call.RefuseAsync(wrong);
+            await call.RejectAsync(error);
             return;
         }
 
@@ -30,7 +30,7 @@ internal static class SendBackup
         await BackupRequest.RunAsync(call, since, readsNewest);
     }
 
-    public static async ValueTask ShowAsync(Call call, Result.BackupReady ready)
+    public static async ValueTask WriteResponseAsync(Call call, Result.BackupReady ready)
     {
         var backup = ready.Backup;
         call.SetHeaders(StatusCodes.Status200OK, backup.Header.Revision);
@@ -78,7 +78,7 @@ internal static class SendBackup
         return since is null ? Problem.Malformed(Since, "since is not a revision: an integer is expected") : null;
     }
 
-    private static Problem? Refuse(RequestOptions options) => options.Condition is { } header
+    private static Problem? CheckOptions(RequestOptions options) => options.Condition is { } header
         ? Problem.Malformed(header, $"{header} is about one row; a backup has no entity tag")
         : null;
 }

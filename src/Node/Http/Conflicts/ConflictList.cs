@@ -13,38 +13,38 @@ namespace RaftCluster.Node.Http.Conflicts;
 internal static class ConflictList
 {
     /// <summary>The maximum number of rows in a page.</summary>
-    public const int MostRows = 1000;
+    public const int MaxRows = 1000;
 
     /// <summary>Serves the request.</summary>
-    public static ValueTask AnswerAsync(Call call)
+    public static ValueTask RespondAsync(Call call)
     {
         var name = call.Query.Take("table") ?? "";
-        var limit = MostRows;
-        var ofPrefix = call.Query.TakeBound("prefix", out var prefix);
+        var limit = MaxRows;
+        var prefixProblem = call.Query.TakeBound("prefix", out var prefix);
         var problem = call.Query.TakeBound("start", out var start)
-            ?? ofPrefix
+            ?? prefixProblem
             ?? (call.Query.Take("limit") is not { } text ? null
-                : Numbers.Read(text, 1, MostRows) is { } stated && (limit = (int)stated) > 0 ? null
-                : Problem.Malformed("limit", $"limit is an integer from 1 to {MostRows}, not '{text}'"))
-            ?? call.Query.RefuseRest("table", "prefix", "start", "limit")
+                : Numbers.Read(text, 1, MaxRows) is { } stated && (limit = (int)stated) > 0 ? null
+                : Problem.Malformed("limit", $"limit is an integer from 1 to {MaxRows}, not '{text}'"))
+            ?? call.Query.RejectUnknown("table", "prefix", "start", "limit")
             ?? (name.Length == 0 ? Problem.Malformed("table", "table is missing: the name of a shared table, or of one without a leader") : TableChecks.Check("table", name));
         return problem is not null
-            ? call.RefuseAsync(problem)
+            ? call.RejectAsync(problem)
             : ConflictRequests.ListAsync(call, name, prefix ?? [], start, limit);
     }
 
-    public static ValueTask ShowAsync(Call call, Result.ConflictsListed page)
+    public static ValueTask WriteResponseAsync(Call call, Result.ConflictsListed page)
     {
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         var shape = new RowShape(page.Table.Definition);
         var count = 0;
 var length = 0L;
-        while (count < page.Items.Count && length < ConflictRequests.MostBytes)
+        while (count < page.Items.Count && length < ConflictRequests.MaxBytes)
         {
-            length += VersionAnswers.LengthOf(page.Items[count++], shape);
+            length += VersionResponses.LengthOf(page.Items[count++], shape);
         }
 
-        return LongAnswer.EndAsync(call, Write, length);
+        return LongResponse.EndAsync(call, Write, length);
 
         void Write(Utf8JsonWriter json)
         {
@@ -54,7 +54,7 @@ var length = 0L;
             {
                 json.WriteStartObject();
                 json.WriteString("key", row.Key);
-                VersionAnswers.Write(json, row, shape);
+                VersionResponses.Write(json, row, shape);
                 json.WriteEndObject();
             }
 
@@ -64,8 +64,8 @@ var length = 0L;
     }
 
     /// <summary>Checks that the request stays within the rows that its token may read.</summary>
-    public static Problem? Limit(Call call, Caller caller) =>
+    public static Problem? CheckScope(Call call, Caller caller) =>
         QueryParameters.Read(call.Target.Query, out var query) is null && query.Take("table") is { } table
-            ? RequestAccess.OfRows(call, caller, table, KeyRange.Prefix(query.TakeBytes("prefix")))
+            ? RequestAccess.CheckRows(call, caller, table, KeyRange.Prefix(query.TakeBytes("prefix")))
             : null;
 }

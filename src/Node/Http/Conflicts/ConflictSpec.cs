@@ -42,7 +42,7 @@ internal static class ConflictSpec
             InQuery("table", Text, "The table.") with { IsRequired = true },
             InQuery("prefix", Text, "Only rows with this key prefix."),
             InQuery("start", Text, "The key from which to begin."),
-            InQuery("limit", Int.Between(1, ConflictList.MostRows), "The maximum number of rows."),
+            InQuery("limit", Int.Between(1, ConflictList.MaxRows), "The maximum number of rows."),
             .. RequestHeaders.OfNode,
         ],
         Responses = [new(200, "The rows.", Body.Json(_openConflicts))],

@@ -11,9 +11,9 @@ namespace RaftCluster.Node.Http.Feeds;
 internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string fromField)
 {
     /// <summary>A batch is full at this many bytes; a single event may be longer.</summary>
-    private const long Most = 1 << 20;
+    private const long MaxBatchBytes = 1 << 20;
 
-    private const long MostUnsent = 64 << 10;
+    private const long MaxUnsentBytes = 64 << 10;
 
     private readonly ChangeHub _hub = call.Api.Feeds;
 
@@ -21,54 +21,54 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
     public async ValueTask RunAsync()
     {
         using var deadline = call.StartDeadline();
-        await using var over = deadline.Token.UnsafeRegister(static state => ((Feed)state!).Wake(), feed);
-        await using var left = call.Aborted.UnsafeRegister(static state => ((Feed)state!).Wake(), feed);
+        await using var onTimeout = deadline.Token.UnsafeRegister(static state => ((Feed)state!).Wake(), feed);
+        await using var onDisconnect = call.Aborted.UnsafeRegister(static state => ((Feed)state!).Wake(), feed);
         var withRows = feed.Next == 0;
         while (!call.Aborted.IsCancellationRequested)
         {
             var step = await feed.ReadAsync(writer, call.Aborted);
             if (step == FeedStep.Compacted && writer.Written == 0)
             {
-                await call.RefuseAsync(FeedQuery.Compacted(feed.Needed, feed.OldestRevision, fromField));
+                await call.RejectAsync(FeedQuery.Compacted(feed.Needed, feed.OldestRevision, fromField));
                 return;
             }
 
-            if (step == FeedStep.Compacted && (feed.Next == 0 || feed.IsInside))
+            if (step == FeedStep.Compacted && (feed.Next == 0 || feed.IsInsideTransaction))
             {
                 // A part of the initial rows, or of an event, is useless, and it can't be taken back.
                 call.Abort();
                 return;
             }
 
-            var isWhole = !feed.IsInside && feed.Next > 0;
-            var isFull = withRows || step is FeedStep.AtEnd or FeedStep.Compacted || writer.Written >= Most
-                || writer.LacksRoom;
-            if (isWhole && isFull && (withRows || writer.Events > 0))
+            var isAtEventBoundary = !feed.IsInsideTransaction && feed.Next > 0;
+            var isFull = withRows || step is FeedStep.AtEnd or FeedStep.Compacted || writer.Written >= MaxBatchBytes
+                || writer.LacksMemory;
+            if (isAtEventBoundary && isFull && (withRows || writer.Events > 0))
             {
                 writer.EndBatch(feed.Next);
 
                 // A long batch keeps its memory reserved until the reader has read it.
-                _ = writer.Unsent > ResponseSlice.Free && await SendAsync();
+                _ = writer.Unsent > ResponseSlice.UnchargedBytes && await SendAsync();
                 return;
             }
 
             if (step == FeedStep.AtEnd)
             {
-                if (deadline.IsOver || _hub.IsStopping)
+                if (deadline.IsExpired || _hub.IsStopping)
                 {
                     EndEmpty();
                     return;
                 }
 
-                writer.ReturnRoom();
+                writer.ReleaseMemory();
                 await feed.WaitAsync();
-                if (!call.Route!.StillAdmits(call))
+                if (!call.Route!.IsStillAuthorized(call))
                 {
-                    await call.RefuseAsync(Authenticator.Over);
+                    await call.RejectAsync(Authenticator.NoLongerAuthorized);
                     return;
                 }
             }
-            else if (!await GoOnAsync(deadline))
+            else if (!await ContinueAsync(deadline))
             {
                 return;
             }
@@ -77,32 +77,32 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
 
     /// <summary>Sends a part of a long batch, and waits for memory if the next event does not fit.</summary>
     /// <returns>Whether the batch continues.</returns>
-    private async ValueTask<bool> GoOnAsync(Deadline deadline)
+    private async ValueTask<bool> ContinueAsync(Deadline deadline)
     {
-        if (writer.Unsent >= (writer.LacksRoom ? 1 : MostUnsent) && !await SendAsync())
+        if (writer.Unsent >= (writer.LacksMemory ? 1 : MaxUnsentBytes) && !await SendAsync())
         {
             return false;
         }
 
-        writer.ReturnRoom();
-        if (!writer.LacksRoom)
+        writer.ReleaseMemory();
+        if (!writer.LacksMemory)
         {
             return true;
         }
 
-        var hasRoom = await writer.WaitForRoomAsync(_hub, call.Aborted);
-        if (_hub.IsStopping || !call.Route!.StillAdmits(call))
+        var hasMemory = await writer.WaitForMemoryAsync(_hub, call.Aborted);
+        if (_hub.IsStopping || !call.Route!.IsStillAuthorized(call))
         {
             call.Abort();
             return false;
         }
 
-        if (hasRoom || writer.Written > 0 || !deadline.IsOver)
+        if (hasMemory || writer.Written > 0 || !deadline.IsExpired)
         {
             return true;
         }
 
-        await call.RefuseAsync(new Problem(
+        await call.RejectAsync(new Problem(
             ProblemCode.Overloaded, "events that readers have not taken yet take all the memory for them")
         {
             Retryable = true,

@@ -37,7 +37,7 @@ internal static class FeedParameters
             ?? query.TakeBound("prefix", out prefix, table ?? TableNames.KeyValue)
             ?? ReadOperations(in query, out operations)
             ?? ReadFormat(in query, out isDebezium)
-            ?? query.RefuseRest(Parameters);
+            ?? query.RejectUnknown(Parameters);
         if (problem is not null)
         {
             return problem;

@@ -21,13 +21,13 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
     /// <summary>Runs until the reader disconnects or can't keep up, or the node stops.</summary>
     public async ValueTask RunAsync()
     {
-        var every = _hub.Limits.ProgressInterval;
-        await using var left = call.Aborted.UnsafeRegister(static state => ((Feed)state!).Wake(), feed);
+        var interval = _hub.Limits.ProgressInterval;
+        await using var onDisconnect = call.Aborted.UnsafeRegister(static state => ((Feed)state!).Wake(), feed);
         // A random first delay spreads the notices of readers that connected together.
-        await using var clock = _hub.Time.CreateTimer(
-            static state => ((FeedStream)state!).TellProgress(), this, every * Random.Shared.NextDouble(), every);
+        await using var progressTimer = _hub.Time.CreateTimer(
+            static state => ((FeedStream)state!).RequestProgress(), this, interval * Random.Shared.NextDouble(), interval);
         writer.Begin();
-        var sentRows = feed.Next == 0;
+        var isSendingRows = feed.Next == 0;
         var isBehind = true;
         while (!call.Aborted.IsCancellationRequested)
         {
@@ -38,10 +38,10 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
                 return;
             }
 
-            if (_progressIsDue && !call.Route!.StillAdmits(call))
+            if (_progressIsDue && !call.Route!.IsStillAuthorized(call))
             {
-                _hub.ClosedRefused.Add();
-                await EndAsync("unauthenticated", Authenticator.Over.Detail);
+                _hub.ClosedRejected.Add();
+                await EndAsync("unauthenticated", Authenticator.NoLongerAuthorized.Detail);
                 return;
             }
 
@@ -60,11 +60,11 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
             }
 
             _hadToWait &= step != FeedStep.AtEnd;
-            var rowsAreSent = sentRows && feed.Next > 0;
+            var rowsAreSent = isSendingRows && feed.Next > 0;
             var hasCaughtUp = isBehind && step == FeedStep.AtEnd;
-            if ((_progressIsDue || rowsAreSent || hasCaughtUp) && !feed.IsInside && feed.Next > 0)
+            if ((_progressIsDue || rowsAreSent || hasCaughtUp) && !feed.IsInsideTransaction && feed.Next > 0)
             {
-                _progressIsDue = sentRows = false;
+                _progressIsDue = isSendingRows = false;
                 isBehind &= step != FeedStep.AtEnd;
                 WriteProgress();
             }
@@ -74,12 +74,12 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
                 return;
             }
 
-            writer.ReturnRoom();
-            if (writer.LacksRoom)
+            writer.ReleaseMemory();
+            if (writer.LacksMemory)
             {
                 // If it falls behind during this wait, other readers were slow, not this one.
                 _hadToWait = false;
-                await writer.WaitForRoomAsync(_hub, call.Aborted);
+                await writer.WaitForMemoryAsync(_hub, call.Aborted);
             }
             else if (step == FeedStep.AtEnd && !_progressIsDue)
             {
@@ -88,7 +88,7 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
         }
     }
 
-    private void TellProgress()
+    private void RequestProgress()
     {
         _progressIsDue = true;
         feed.Wake();
@@ -108,7 +108,7 @@ var applied = _hub.Store.Applied.Revision;
     private async ValueTask FailAsync()
     {
         _hub.ClosedCompacted.Add();
-        if (feed.IsInside)
+        if (feed.IsInsideTransaction)
         {
             call.Abort();
             return;
@@ -120,7 +120,7 @@ var applied = _hub.Store.Applied.Revision;
 
     private async ValueTask EndAsync(string reason, string detail)
     {
-        if (feed.IsInside)
+        if (feed.IsInsideTransaction)
         {
             // In the middle of an event, closing the connection is the only way to signal that the rest is missing.
             call.Abort();
@@ -133,7 +133,7 @@ var applied = _hub.Store.Applied.Revision;
 
     private async ValueTask SendLastAsync()
     {
-        if (await InTimeAsync(writer.FlushAsync().AsTask()) is null)
+        if (await WaitForFlushAsync(writer.FlushAsync().AsTask()) is null)
         {
             call.Abort();
         }
@@ -150,14 +150,14 @@ var applied = _hub.Store.Applied.Revision;
         }
 
         _hadToWait = true;
-        var full = sending.AsTask();
-        if (await InTimeAsync(full) is { } sent)
+        var pendingFlush = sending.AsTask();
+        if (await WaitForFlushAsync(pendingFlush) is { } sent)
         {
             return !sent.IsCompleted;
         }
 
         _hub.ClosedSlow.Add();
-        await EndSlowAsync(full);
+        await EndSlowAsync(pendingFlush);
         return false;
     }
 
@@ -165,12 +165,12 @@ var applied = _hub.Store.Applied.Revision;
     /// Closes the feed of a slow reader. After the pending data it appends the position to resume from, for a reader
     /// that wakes up.
     /// </summary>
-    private async ValueTask EndSlowAsync(Task<FlushResult> full)
+    private async ValueTask EndSlowAsync(Task<FlushResult> pendingFlush)
     {
-        if (!feed.IsInside)
+        if (!feed.IsInsideTransaction)
         {
             writer.Closed(feed.Next, "slow", Slow);
-            if (await InTimeAsync(full) is { IsCompleted: false } && await InTimeAsync(writer.FlushAsync().AsTask()) is not null)
+            if (await WaitForFlushAsync(pendingFlush) is { IsCompleted: false } && await WaitForFlushAsync(writer.FlushAsync().AsTask()) is not null)
             {
                 return;
             }
@@ -180,7 +180,7 @@ var applied = _hub.Store.Applied.Revision;
     }
 
     /// <returns>Null when the reader read nothing for too long.</returns>
-    private async ValueTask<FlushResult?> InTimeAsync(Task<FlushResult> sending)
+    private async ValueTask<FlushResult?> WaitForFlushAsync(Task<FlushResult> sending)
     {
         try
         {

@@ -24,10 +24,10 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, Re
     public long Unsent { get; private set; }
 
     /// <inheritdoc/>
-    public long Held { get; set; }
+    public long PendingBytes { get; set; }
 
     /// <inheritdoc/>
-    public bool LacksRoom => share.LacksMemory;
+    public bool LacksMemory => share.LacksMemory;
 
     /// <summary>How many events were written.</summary>
     public long Events { get; private set; }
@@ -51,31 +51,31 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, Re
     }
 
     /// <inheritdoc/>
-    public bool TakeRoom(long length) => share.TryAdd(Unsent + Held, length);
+    public bool TryReserve(long length) => share.TryAdd(Unsent + PendingBytes, length);
 
     /// <summary>Releases the reserved memory that unsent bytes do not use. Called before and after a flush.</summary>
-    public void ReturnRoom() => share.Keep(Unsent + Held);
+    public void ReleaseMemory() => share.ShrinkTo(Unsent + PendingBytes);
 
     /// <summary>Waits for the memory that the last slice lacked, for one progress interval at most.</summary>
     /// <returns>Whether the memory is now available.</returns>
-    public ValueTask<bool> WaitForRoomAsync(ChangeHub hub, CancellationToken cancellation) =>
+    public ValueTask<bool> WaitForMemoryAsync(ChangeHub hub, CancellationToken cancellation) =>
         share.WaitAsync(hub.Limits.ProgressInterval, hub.Time, cancellation);
 
     /// <inheritdoc/>
     public bool Write(RenderedEvent rendered, ChangeFilter filter)
     {
-        var wanted = rendered.CountWanted(filter);
-        if (wanted == 0)
+        var matching = rendered.CountWanted(filter);
+        if (matching == 0)
         {
             return true;
         }
 
-        if (!TakeRoom(rendered.Framed.Length))
+        if (!TryReserve(rendered.Framed.Length))
         {
             return false;
         }
 
-        var isAll = rendered.IsAll(wanted);
+        var isAll = rendered.IsAll(matching);
         if (isAll && form == FeedForm.Events)
         {
             Events++;
@@ -122,13 +122,13 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, Re
     /// <param name="revision">The revision.</param>
     /// <param name="resumable">Whether a reconnecting reader may continue after it.</param>
     public void Progress(long revision, bool resumable) =>
-        Named("progress", resumable ? revision : null, string.Create(CultureInfo.InvariantCulture, $"\"revision\":{revision}"));
+        WriteNotice("progress", resumable ? revision : null, string.Create(CultureInfo.InvariantCulture, $"\"revision\":{revision}"));
 
     /// <summary>Writes the notice that the feed ends, and where a new one should continue.</summary>
     /// <param name="next">The first revision that was not sent; 0 when the rows have to be sent again.</param>
     /// <param name="reason">Why, in a word.</param>
     /// <param name="detail">Why, in a sentence.</param>
-    public void Closed(long next, string reason, string detail) => Named(
+    public void Closed(long next, string reason, string detail) => WriteNotice(
         "closed",
         next > 0 ? next - 1 : null,
         string.Create(CultureInfo.InvariantCulture, $"\"reason\":\"{reason}\",\"detail\":\"{detail}\",\"next\":{next}"));
@@ -139,11 +139,11 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, Re
         var data = new ArrayBufferWriter<byte>(512);
         using (var json = new Utf8JsonWriter(data, JsonText.Options))
         {
-            call.Write(json, problem, HttpCodes.StatusOf(problem.Code), revision);
+            call.WriteProblem(json, problem, HttpCodes.StatusOf(problem.Code), revision);
         }
 
         // Only the members, without the braces.
-        Named("error", id: null, Encoding.UTF8.GetString(data.WrittenSpan[1..^1]));
+        WriteNotice("error", id: null, Encoding.UTF8.GetString(data.WrittenSpan[1..^1]));
     }
 
     /// <summary>Ends a batch.</summary>
@@ -157,7 +157,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, Re
     /// <summary>Flushes what was written.</summary>
     public ValueTask<FlushResult> FlushAsync()
     {
-        ReturnRoom();
+        ReleaseMemory();
         Unsent = 0;
         return body.FlushAsync();
     }
@@ -190,7 +190,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, Re
     /// Writes a notice: an event that is not a transaction. Its data repeats its name, because lines have no other
     /// place for that.
     /// </summary>
-    private void Named(string name, long? id, string members)
+    private void WriteNotice(string name, long? id, string members)
     {
         if (HasChangesOnly)
         {

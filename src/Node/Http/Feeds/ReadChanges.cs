@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Http.Feeds;
 internal static class ReadChanges
 {
     /// <summary>Handles the request.</summary>
-    public static ValueTask AnswerAsync(Call call)
+    public static ValueTask RespondAsync(Call call)
     {
         var problem = FeedParameters.Read(
             in call.Query, call.Request.Headers, call.Api.History, out var query);
@@ -19,32 +19,32 @@ internal static class ReadChanges
             : null;
         if (problem is not null || query is null)
         {
-            return call.RefuseAsync(problem!);
+            return call.RejectAsync(problem!);
         }
 
         return query is { FromField: HeaderNames.LastEventId, From: { } next } && next - 1 > call.Api.Store.Applied.Revision
-            ? AnswerAheadAsync(call, query, next - 1)
-            : AnswerAsync(call, query);
+            ? RespondAheadAsync(call, query, next - 1)
+            : RespondAsync(call, query);
     }
 
     /// <summary>
     /// Handles a reader that has seen more than this node has: either the node lags, or the cursor is from another
     /// cluster.
     /// </summary>
-    private static async ValueTask AnswerAheadAsync(Call call, FeedQuery query, long seen)
+    private static async ValueTask RespondAheadAsync(Call call, FeedQuery query, long seen)
     {
         var problem = query.Check(call, out _) ?? await query.CheckSeenAsync(call, seen);
-        await (problem is null ? AnswerAsync(call, query) : call.RefuseAsync(problem));
+        await (problem is null ? RespondAsync(call, query) : call.RejectAsync(problem));
     }
 
-    private static ValueTask AnswerAsync(Call call, FeedQuery query)
+    private static ValueTask RespondAsync(Call call, FeedQuery query)
     {
-        var usual = query.IsDebezium ? FeedForm.Lines : FeedForm.Events;
+        var defaultForm = query.IsDebezium ? FeedForm.Lines : FeedForm.Events;
         var api = call.Api;
-var form = FeedForms.Of(call.Request.Headers.Accept.ToString(), usual);
+var form = FeedForms.Of(call.Request.Headers.Accept.ToString(), defaultForm);
         if (query.Check(call, out var revision) is { } problem)
         {
-            return call.RefuseAsync(problem);
+            return call.RejectAsync(problem);
         }
 
         if (call.IsHead)
@@ -53,7 +53,7 @@ var form = FeedForms.Of(call.Request.Headers.Accept.ToString(), usual);
             return default;
         }
 
-        return FeedQuery.Enter(api.Feeds) is { } full ? call.RefuseAsync(full) : FollowAsync(call, query, form, revision);
+        return FeedQuery.Enter(api.Feeds) is { } full ? call.RejectAsync(full) : FollowAsync(call, query, form, revision);
     }
 
     private static async ValueTask FollowAsync(Call call, FeedQuery query, FeedForm form, long revision)

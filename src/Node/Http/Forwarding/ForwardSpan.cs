@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Http;
 internal static class ForwardSpan
 {
     /// <summary>Forwards the request, and records the result in the span.</summary>
-    public static async ValueTask<Forwarded> TellAsync(
+    public static async ValueTask<Forwarded> ForwardAsync(
         Forwarder forwarder, Call call, Member leader, ReadOnlyMemory<byte> body, Deadline deadline)
     {
         using var span = NodeTrace.Begin(Spans.Forward, ActivityKind.Client);
@@ -25,20 +25,20 @@ internal static class ForwardSpan
             .SetTag(SpanAttributes.ServerAddress, leader.Url.Host)
             .SetTag(SpanAttributes.ServerPort, leader.Url.Port)
             .SetTag(SpanAttributes.Leader, leader.Id)
-            .SetTag(SpanAttributes.Result, Word(forwarded));
+            .SetTag(SpanAttributes.Result, NameOf(forwarded));
         if (forwarded == Forwarded.Answered)
         {
             _ = span.SetTag(SpanAttributes.Status, call.Response.StatusCode);
         }
         else
         {
-            _ = span.SetTag(SpanAttributes.ErrorType, Word(forwarded)).SetStatus(ActivityStatusCode.Error);
+            _ = span.SetTag(SpanAttributes.ErrorType, NameOf(forwarded)).SetStatus(ActivityStatusCode.Error);
         }
 
         return forwarded;
     }
 
-    private static string Word(Forwarded forwarded) => forwarded switch
+    private static string NameOf(Forwarded forwarded) => forwarded switch
     {
         Forwarded.Answered => "answered",
         Forwarded.NothingDone => "nothing-done",

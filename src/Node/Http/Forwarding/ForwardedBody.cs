@@ -8,16 +8,16 @@ namespace RaftCluster.Node.Http;
 /// </summary>
 internal sealed class ForwardedBody(ReadOnlyMemory<byte> body) : HttpContent
 {
-    private volatile bool _begun;
+    private volatile bool _hasStarted;
 
-    public bool Begun => _begun;
+    public bool HasStarted => _hasStarted;
 
     protected override Task SerializeToStreamAsync(Stream stream, TransportContext? context) =>
         SerializeToStreamAsync(stream, context, CancellationToken.None);
 
     protected override Task SerializeToStreamAsync(Stream stream, TransportContext? context, CancellationToken cancellationToken)
     {
-        _begun = true;
+        _hasStarted = true;
         return body.IsEmpty ? Task.CompletedTask : stream.WriteAsync(body, cancellationToken).AsTask();
     }
 

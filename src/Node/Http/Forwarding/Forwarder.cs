@@ -20,7 +20,7 @@ namespace RaftCluster.Node.Http;
 internal sealed class Forwarder : IDisposable
 {
     /// <summary>Responses up to this length are buffered completely before the client sees any of them.</summary>
-    private const int HeldWhole = 64 << 10;
+    private const int MaxBufferedBytes = 64 << 10;
 
     private static readonly UriCreationOptions _verbatim = new() { DangerousDisablePathAndQueryCanonicalization = true };
 
@@ -29,17 +29,17 @@ internal sealed class Forwarder : IDisposable
     private readonly NodeSecurity _security;
     private readonly TimeProvider _time;
 
-    private static readonly TimeSpan _between = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _probeInterval = TimeSpan.FromSeconds(2);
 
     /// <summary>Longer than the pings need to detect a dead connection.</summary>
-    private static readonly TimeSpan _probeLimit = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan _probeTimeout = TimeSpan.FromSeconds(15);
 
-    private readonly CancellationTokenSource _end = new();
+    private readonly CancellationTokenSource _stopping = new();
 
     /// <param name="options">The node's options.</param>
     /// <param name="time">The clock.</param>
-    /// <param name="known">Returns the current members.</param>
-    public Forwarder(NodeOptions options, TimeProvider time, Func<IEnumerable<Member>> known)
+    /// <param name="members">Returns the current members.</param>
+    public Forwarder(NodeOptions options, TimeProvider time, Func<IEnumerable<Member>> members)
     {
         _node = options.Node;
 _security = options.Security;
@@ -58,85 +58,85 @@ _time = time;
             KeepAlivePingTimeout = TimeSpan.FromSeconds(5),
             KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
             PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan,
-        }, known));
+        }, members));
         foreach (var other in options.Members.Where(member => member.Id != options.Node))
         {
-            BackgroundTasks.Start("forwarding connection", end => KeepConnectedAsync(other, end), _end.Token);
+            BackgroundTasks.Start("forwarding connection", end => KeepConnectedAsync(other, end), _stopping.Token);
         }
     }
 
     /// <summary>Sends a request to the leader and relays its response.</summary>
     public ValueTask<Forwarded> SendAsync(Call call, Member leader, ReadOnlyMemory<byte> body, Deadline deadline) =>
-        NodeTrace.IsOn ? ForwardSpan.TellAsync(this, call, leader, body, deadline) : RelayAsync(call, leader, body, deadline);
+        NodeTrace.IsOn ? ForwardSpan.ForwardAsync(this, call, leader, body, deadline) : RelayAsync(call, leader, body, deadline);
 
     internal async ValueTask<Forwarded> RelayAsync(Call call, Member leader, ReadOnlyMemory<byte> body, Deadline deadline)
     {
         using var content = call.IsWrite ? new ForwardedBody(body) : null;
         using var request = new HttpRequestMessage(
-            new HttpMethod(call.Method), new Uri(Addresses.Show(_security.AddressOf(leader.Url)) + call.RawTarget, _verbatim))
+            new HttpMethod(call.Method), new Uri(Addresses.Format(_security.AddressOf(leader.Url)) + call.RawTarget, _verbatim))
         {
             Version = HttpVersion.Version20,
             VersionPolicy = HttpVersionPolicy.RequestVersionExact,
             Content = content,
         };
-        CopyHeaders(call, request, deadline.LeftForLeader);
+        CopyHeaders(call, request, deadline.RemainingForLeader);
         NodeTrace.Propagate(request, call.Request.Headers);
-        HttpResponseMessage answer;
-        byte[]? whole = null;
+        HttpResponseMessage response;
+        byte[]? buffered = null;
         // A write continues even if its client disconnects. A request that only waits is cancelled with its client.
-        using var left = call.IsRepeatable
+        using var linked = call.IsIdempotent
             ? CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, call.Aborted, call.Api.Health.Ending)
             : null;
-        var limit = left?.Token ?? deadline.Token;
+        var limit = linked?.Token ?? deadline.Token;
         try
         {
-            answer = await _http.SendAsync(request, limit);
-            if (answer.Headers.Contains(HeaderNames.ForwardRefused))
+            response = await _http.SendAsync(request, limit);
+            if (response.Headers.Contains(HeaderNames.ForwardRejected))
             {
-                answer.Dispose();
+                response.Dispose();
                 return Forwarded.NothingDone;
             }
 
             // For a retry whose first attempt may have been applied, an error settles nothing unless it is the stored
             // outcome.
-            if (Write.IsInDoubt(call) && !answer.IsSuccessStatusCode && !answer.Headers.Contains(HeaderNames.Replayed))
+            if (Write.IsInDoubt(call) && !response.IsSuccessStatusCode && !response.Headers.Contains(HeaderNames.Replayed))
             {
-                answer.Dispose();
+                response.Dispose();
                 return Forwarded.Unknown;
             }
 
-            if (answer.Content.Headers.ContentLength is { } length && length <= HeldWhole)
+            if (response.Content.Headers.ContentLength is { } length && length <= MaxBufferedBytes)
             {
-                whole = await answer.Content.ReadAsByteArrayAsync(limit);
+                buffered = await response.Content.ReadAsByteArrayAsync(limit);
             }
         }
         // A connection that breaks while it is being opened throws the socket's exception unwrapped.
         catch (Exception failed) when (failed is HttpRequestException or SocketException or IOException or OperationCanceledException)
         {
-            return content is { Begun: false } ? Forwarded.NothingDone : Forwarded.Unknown;
+            return content is { HasStarted: false } ? Forwarded.NothingDone : Forwarded.Unknown;
         }
 
-        using (answer)
+        using (response)
         {
-            if (call.AwaitsOwnWrite && answer.IsSuccessStatusCode)
+            if (call.AwaitsLocalApply && response.IsSuccessStatusCode)
             {
                 // The write is applied either way, so its response is relayed even if this wait times out. A later
                 // leader can confirm it too.
-                using var rest = Deadline.Start(deadline.Left, call.Node.Time);
+                using var rest = Deadline.Start(deadline.Remaining, call.Node.Time);
                 _ = await call.Node.Gate.ConfirmAsync(rest.Token);
             }
 
-            CopyAnswer(call, answer);
+            CopyResponse(call, response);
             call.ForwardedTo = leader.Id;
-            call.ForwardedRefusal = answer.IsSuccessStatusCode ? default : whole;
-            if (whole is not null)
+            call.ForwardedRejection = response.IsSuccessStatusCode ? default : buffered;
+            if (buffered is not null)
             {
-                call.Response.ContentLength = call.IsHead ? answer.Content.Headers.ContentLength : whole.Length;
-                await call.Response.BodyWriter.WriteAsync(call.IsHead ? default : whole);
+                call.Response.ContentLength = call.IsHead ? response.Content.Headers.ContentLength : buffered.Length;
+                await call.Response.BodyWriter.WriteAsync(call.IsHead ? default : buffered);
             }
             else
             {
-                await StreamAsync(call, answer);
+                await StreamAsync(call, response);
             }
         }
 
@@ -148,39 +148,39 @@ _time = time;
     /// <exception cref="HttpRequestException">
     /// The node is unreachable, responded with an error, or sent too much.
     /// </exception>
-    public async ValueTask<byte[]> AskAsync(Member other, string target, CancellationToken limit)
+    public async ValueTask<byte[]> QueryAsync(Member other, string target, CancellationToken limit)
     {
-        using var request = new HttpRequestMessage(HttpMethod.Get, new Uri(Addresses.Show(_security.AddressOf(other.Url)) + target, _verbatim))
+        using var request = new HttpRequestMessage(HttpMethod.Get, new Uri(Addresses.Format(_security.AddressOf(other.Url)) + target, _verbatim))
         {
             Version = HttpVersion.Version20,
             VersionPolicy = HttpVersionPolicy.RequestVersionExact,
         };
         _security.Authorize(request);
         NodeTrace.Propagate(request, received: null);
-        using var answer = await _http.SendAsync(request, limit);
-        answer.EnsureSuccessStatusCode();
-        await answer.Content.LoadIntoBufferAsync(HeldWhole, limit);
-        return await answer.Content.ReadAsByteArrayAsync(limit);
+        using var response = await _http.SendAsync(request, limit);
+        response.EnsureSuccessStatusCode();
+        await response.Content.LoadIntoBufferAsync(MaxBufferedBytes, limit);
+        return await response.Content.ReadAsByteArrayAsync(limit);
     }
 
     /// <summary>Creates a POST to the leader on a client's behalf, for another protocol to fill in.</summary>
     /// <param name="leader">The leader.</param>
     /// <param name="path">The path.</param>
-    /// <param name="shown">The client's credentials.</param>
-    public HttpRequestMessage PostTo(Member leader, string path, Credentials shown)
+    /// <param name="credentials">The client's credentials.</param>
+    public HttpRequestMessage PostTo(Member leader, string path, Credentials credentials)
     {
-        var request = new HttpRequestMessage(HttpMethod.Post, new Uri(Addresses.Show(_security.AddressOf(leader.Url)) + path, _verbatim))
+        var request = new HttpRequestMessage(HttpMethod.Post, new Uri(Addresses.Format(_security.AddressOf(leader.Url)) + path, _verbatim))
         {
             Version = HttpVersion.Version20,
             VersionPolicy = HttpVersionPolicy.RequestVersionExact,
         };
         request.Headers.TryAddWithoutValidation(HeaderNames.ForwardedBy, _node);
-        if (shown.Authorization.Length > 0)
+        if (credentials.Authorization.Length > 0)
         {
-            request.Headers.TryAddWithoutValidation("Authorization", shown.Authorization);
+            request.Headers.TryAddWithoutValidation("Authorization", credentials.Authorization);
         }
 
-        TellCaller(request, shown);
+        AddCallerHeader(request, credentials);
         NodeTrace.Propagate(request, received: null);
         return request;
     }
@@ -191,9 +191,9 @@ _time = time;
     /// </summary>
     /// <returns>The socket, or why there is none.</returns>
     public async ValueTask<(WebSocket? Socket, Problem? Refusal)> OpenSocketAsync(
-        Call call, Member leader, Credentials shown)
+        Call call, Member leader, Credentials credentials)
     {
-        using var model = PostTo(leader, call.Target.Path, shown);
+        using var model = PostTo(leader, call.Target.Path, credentials);
         var socket = new ClientWebSocket
         {
             Options = { KeepAliveInterval = TimeSpan.FromSeconds(20), KeepAliveTimeout = TimeSpan.FromSeconds(40) },
@@ -226,9 +226,9 @@ _time = time;
     {
         var watch = new LeaderApiWatch(
             () => cluster.Status.Leader is { } leader && leader.Id != _node ? leader : null,
-            (leader, end) => ProbeAsync(leader, _probeLimit, end),
+            (leader, end) => ProbeAsync(leader, _probeTimeout, end),
             log);
-        BackgroundTasks.Start("reach of the leader's HTTP port", end => watch.RunAsync(_time, end), _end.Token);
+        BackgroundTasks.Start("reach of the leader's HTTP port", end => watch.RunAsync(_time, end), _stopping.Token);
         return watch;
     }
 
@@ -245,21 +245,21 @@ _time = time;
             };
             // Send the headers of a forwarded write, so that the other node compiles its code for them before the first
             // real one.
-            request.Headers.TryAddWithoutValidation(HeaderNames.Wait, Duration.Format(_between));
+            request.Headers.TryAddWithoutValidation(HeaderNames.Wait, Duration.Format(_probeInterval));
             request.Headers.TryAddWithoutValidation(HeaderNames.ForwardedBy, _node);
             using var limit = new TimeLimit(timeLimit, _time, end);
-            using var answer = await _http.SendAsync(request, limit.Token);
+            using var response = await _http.SendAsync(request, limit.Token);
             return null;
         }
-        catch (Exception away) when (away is HttpRequestException or SocketException or IOException or ObjectDisposedException
-            || (away is OperationCanceledException && !end.IsCancellationRequested))
+        catch (Exception exception) when (exception is HttpRequestException or SocketException or IOException or ObjectDisposedException
+            || (exception is OperationCanceledException && !end.IsCancellationRequested))
         {
-            return away switch
+            return exception switch
             {
                 HttpRequestException
                 {
                     HttpRequestError: HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError,
-                } => away.Message,
+                } => exception.Message,
                 OperationCanceledException { InnerException: TimeoutException late } => late.Message,
                 _ => null,
             };
@@ -269,9 +269,9 @@ _time = time;
     /// <inheritdoc/>
     public void Dispose()
     {
-        _end.Cancel();
+        _stopping.Cancel();
         _http.Dispose();
-        _end.Dispose();
+        _stopping.Dispose();
     }
 
     /// <summary>
@@ -284,8 +284,8 @@ _time = time;
         {
             while (true)
             {
-                _ = await ProbeAsync(other, _between, end);
-                await Task.Delay(_between, _time, end);
+                _ = await ProbeAsync(other, _probeInterval, end);
+                await Task.Delay(_probeInterval, _time, end);
             }
         }
         catch (OperationCanceledException) when (end.IsCancellationRequested)
@@ -298,8 +298,8 @@ _time = time;
     {
         foreach (var (name, values) in call.Request.Headers)
         {
-            if (RequestOptionNames.Headers.TryGetValue(name, out var term)
-                && term is not (RequestOption.Wait or RequestOption.ForwardedBy or RequestOption.OfAnswers))
+            if (RequestOptionNames.Headers.TryGetValue(name, out var option)
+                && option is not (RequestOption.Wait or RequestOption.ForwardedBy or RequestOption.OfAnswers))
             {
                 request.Headers.TryAddWithoutValidation(name, (IEnumerable<string?>)values);
             }
@@ -312,7 +312,7 @@ _time = time;
         }
         else
         {
-            TellCaller(request, HttpCredentials.OfCertificate(call.Request, _security));
+            AddCallerHeader(request, HttpCredentials.OfCertificate(call.Request, _security));
         }
 
         // The replica of a placed row must recognize a retry, or a sum would count twice.
@@ -333,10 +333,10 @@ _time = time;
 
         request.Headers.TryAddWithoutValidation(HeaderNames.Wait, Duration.Format(wait));
         request.Headers.TryAddWithoutValidation(HeaderNames.ForwardedBy, _node);
-        if (!call.IsOfRows)
+        if (!call.IsRowRequest)
         {
             // The audit log there names this node.
-            _security.Vouch(request);
+            _security.AuthorizeAsProxy(request);
             if (call.Request.Headers.UserAgent is { Count: > 0 } agent)
             {
                 request.Headers.TryAddWithoutValidation("User-Agent", (IEnumerable<string?>)agent);
@@ -345,33 +345,33 @@ _time = time;
     }
 
     /// <summary>Names a caller that authenticated with a client certificate, which only this node can see.</summary>
-    private void TellCaller(HttpRequestMessage request, in Credentials shown)
+    private void AddCallerHeader(HttpRequestMessage request, in Credentials credentials)
     {
-        if (shown.Name is { } name && _security.Admins is not null)
+        if (credentials.Name is { } name && _security.Admins is not null)
         {
             request.Headers.TryAddWithoutValidation(HeaderNames.Caller, name);
-            _security.Vouch(request);
+            _security.AuthorizeAsProxy(request);
         }
     }
 
-    private static void CopyAnswer(Call call, HttpResponseMessage answer)
+    private static void CopyResponse(Call call, HttpResponseMessage response)
     {
-        call.Response.StatusCode = (int)answer.StatusCode;
+        call.Response.StatusCode = (int)response.StatusCode;
         var headers = call.Response.Headers;
-        foreach (var (name, values) in answer.Headers.NonValidated)
+        foreach (var (name, values) in response.Headers.NonValidated)
         {
-            if (!IsOfConnection(name))
+            if (!IsHopByHop(name))
             {
                 headers[name] = values.Count == 1 ? values.ToString() : new StringValues([.. values]);
             }
         }
 
-        foreach (var (name, values) in answer.Content.Headers.NonValidated)
+        foreach (var (name, values) in response.Content.Headers.NonValidated)
         {
             headers[name] = values.Count == 1 ? values.ToString() : new StringValues([.. values]);
         }
 
-        if (call.HasOwnOutcome)
+        if (call.HasOutcomeFromEarlierAttempt)
         {
             headers.Remove(HeaderNames.Replayed);
         }
@@ -379,16 +379,16 @@ _time = time;
         call.Api.Headers.SetForwarded(headers);
     }
 
-    private static bool IsOfConnection(string name) =>
+    private static bool IsHopByHop(string name) =>
         name.Equals("Date", StringComparison.OrdinalIgnoreCase)
         || name.Equals("Connection", StringComparison.OrdinalIgnoreCase)
         || name.Equals("Transfer-Encoding", StringComparison.OrdinalIgnoreCase);
 
-    private static async ValueTask StreamAsync(Call call, HttpResponseMessage answer)
+    private static async ValueTask StreamAsync(Call call, HttpResponseMessage response)
     {
         try
         {
-            await using var stream = await answer.Content.ReadAsStreamAsync(call.Aborted);
+            await using var stream = await response.Content.ReadAsStreamAsync(call.Aborted);
             await stream.CopyToAsync(call.Response.Body, call.Aborted);
         }
         catch (Exception broken) when (broken is HttpRequestException or IOException or OperationCanceledException)

@@ -14,12 +14,12 @@ internal sealed partial class LeaderApiWatch(
 {
     private const int FailuresInARow = 3;
 
-    private static readonly TimeSpan _between = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _probeInterval = TimeSpan.FromSeconds(2);
 
     private volatile Failure? _failure;
 
     /// <summary>Why this node can't forward to a leader; null when it can.</summary>
-    public string? WhyNot(string id) =>
+    public string? UnreachableReason(string id) =>
         _failure is { Count: >= FailuresInARow } failure && failure.Leader == id ? failure.Why : null;
 
     /// <summary>Probes the leader periodically until it is cancelled.</summary>
@@ -27,13 +27,13 @@ internal sealed partial class LeaderApiWatch(
     {
         while (true)
         {
-            await Task.Delay(_between, time, stop);
-            await TryAsync(stop);
+            await Task.Delay(_probeInterval, time, stop);
+            await ProbeAsync(stop);
         }
     }
 
     /// <summary>Probes the leader once.</summary>
-    public async Task TryAsync(CancellationToken stop)
+    public async Task ProbeAsync(CancellationToken stop)
     {
         if (leader() is not { } other || await probe(other, stop) is not { } cause)
         {

@@ -17,32 +17,32 @@ internal static class TablePlacement
     /// <summary>
     /// The maximum length of a body with rows. One record may be the merge of several records of the maximum length.
     /// </summary>
-    private const int MostRows = 28 << 20;
+    private const int MaxRowsBodyBytes = 28 << 20;
 
     /// <summary>Serves <c>GET /v1/tables/{table}/placement</c>.</summary>
     public static ValueTask GetAsync(Call call)
     {
-        var showsLayout = false;
+        var includesLayout = false;
         var problem = TablePath.Read(call, out var table)
-            ?? call.Query.TakeSwitch("layout", out showsLayout)
-            ?? call.Query.RefuseRest("layout");
+            ?? call.Query.TakeFlag("layout", out includesLayout)
+            ?? call.Query.RejectUnknown("layout");
         return problem is not null
-            ? call.RefuseAsync(problem)
-            : PlacementRequests.ReportAsync(call, table, showsLayout);
+            ? call.RejectAsync(problem)
+            : PlacementRequests.ReportAsync(call, table, includesLayout);
     }
 
     /// <summary>Serves <c>GET /v1/tables/{table}/holders/{key}</c>.</summary>
     public static ValueTask GetHoldersAsync(Call call)
     {
         byte[] key = [];
-        var problem = TablePath.Read(call, out var table) ?? Routes.ReadKey(call, out key) ?? call.Query.RefuseRest();
-        return problem is not null ? call.RefuseAsync(problem) : PlacementRequests.LocateAsync(call, table, key);
+        var problem = TablePath.Read(call, out var table) ?? Routes.ReadKey(call, out key) ?? call.Query.RejectUnknown();
+        return problem is not null ? call.RejectAsync(problem) : PlacementRequests.LocateAsync(call, table, key);
     }
 
     /// <summary>Serves <c>PUT /v1/placement</c>.</summary>
     public static async ValueTask PutAsync(Call call)
     {
-        var (problem, request) = call.Query.RefuseRest() is { } unknown
+        var (problem, request) = call.Query.RejectUnknown() is { } unknown
             ? (unknown, null)
             : await JsonRequest.ReadAsync(call, MaximumBody, JsonRequest.Types);
         using (request)
@@ -51,7 +51,7 @@ internal static class TablePlacement
                 && json.TryGetProperty("paused", out var paused)
                 && paused.ValueKind is JsonValueKind.True or JsonValueKind.False
                     ? PlacementRequests.PauseAsync(call, paused.GetBoolean(), request.Body)
-                    : call.RefuseAsync(
+                    : call.RejectAsync(
                         problem ?? Problem.Malformed("body", """the body is {"paused":true} or {"paused":false}""")));
         }
     }
@@ -59,12 +59,12 @@ internal static class TablePlacement
     /// <summary>Serves <c>POST /v1/placement/rows</c>.</summary>
     public static async ValueTask LoadAsync(Call call)
     {
-        var (problem, body) = call.Query.RefuseRest() is { } unknown
+        var (problem, body) = call.Query.RejectUnknown() is { } unknown
             ? (unknown, default)
-            : await RequestBody.ReadAsync(call, MostRows);
+            : await RequestBody.ReadAsync(call, MaxRowsBodyBytes);
         if (problem is not null)
         {
-            await call.RefuseAsync(problem);
+            await call.RejectAsync(problem);
             return;
         }
 
@@ -73,17 +73,17 @@ internal static class TablePlacement
         await PlacementRequests.LoadAsync(call, rows);
     }
 
-    public static ValueTask ShowAsync(Call call, Result.RowsLoaded loaded)
+    public static ValueTask WriteResponseAsync(Call call, Result.RowsLoaded loaded)
     {
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
-        return AnswerJson.EndAsync(call, new LoadedBody(loaded.Count), AnswerJson.Default.LoadedBody);
+        return ResponseJson.EndAsync(call, new LoadedBody(loaded.Count), ResponseJson.Default.LoadedBody);
     }
 
-    public static ValueTask ShowAsync(Call call, Result.PlacementFound found)
+    public static ValueTask WriteResponseAsync(Call call, Result.PlacementFound found)
     {
         var report = found.Report;
         var layouts = report.Layout.Partitions.Select(
-            (layout, at) => new PartitionBody(at, Names(layout.Holders), Names(layout.Next)));
+            (layout, at) => new PartitionBody(at, Names(layout.Owners), Names(layout.Next)));
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         var body = new PlacementBody(
             report.Table.Name,
@@ -99,21 +99,21 @@ internal static class TablePlacement
             [.. report.Warnings],
             [.. report.WaitsFor],
             found.ShowsLayout ? [.. layouts] : null);
-        return AnswerJson.EndAsync(call, body, AnswerJson.Default.PlacementBody);
+        return ResponseJson.EndAsync(call, body, ResponseJson.Default.PlacementBody);
     }
 
-    public static ValueTask ShowAsync(Call call, Result.HoldersFound found)
+    public static ValueTask WriteResponseAsync(Call call, Result.HoldersFound found)
     {
         var (partition, layout, standIns) = found;
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
-        var body = new HoldersBody(partition, layout.Step, Names(layout.Holders), Names(layout.Next), standIns);
-        return AnswerJson.EndAsync(call, body, AnswerJson.Default.HoldersBody);
+        var body = new HoldersBody(partition, layout.Step, Names(layout.Owners), Names(layout.Next), standIns);
+        return ResponseJson.EndAsync(call, body, ResponseJson.Default.HoldersBody);
     }
 
-    public static ValueTask ShowAsync(Call call, Result.MovesPaused moves)
+    public static ValueTask WriteResponseAsync(Call call, Result.MovesPaused moves)
     {
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
-        return AnswerJson.EndAsync(call, new PausedBody(moves.IsPaused), AnswerJson.Default.PausedBody);
+        return ResponseJson.EndAsync(call, new PausedBody(moves.IsPaused), ResponseJson.Default.PausedBody);
     }
 
     private static string[] Names(IEnumerable<Disk> disks) => [.. disks.Select(disk => disk.Node)];

@@ -9,10 +9,10 @@ namespace RaftCluster.Node.Http.Leases;
 internal static class EndLease
 {
     /// <summary>Handles the request.</summary>
-    public static ValueTask AnswerAsync(Call call)
+    public static ValueTask RespondAsync(Call call)
     {
-        var problem = LeasePath.Read(call, out var id) ?? call.Query.RefuseRest()
-            ?? LeasePath.RefuseOptions(call.Options);
-        return problem is not null ? call.RefuseAsync(problem) : WritePath.RunAsync(call, new LeaseEnd(id), body: default);
+        var problem = LeasePath.Read(call, out var id) ?? call.Query.RejectUnknown()
+            ?? LeasePath.RejectOptions(call.Options);
+        return problem is not null ? call.RejectAsync(problem) : WritePath.RunAsync(call, new LeaseEnd(id), body: default);
     }
 }

@@ -9,29 +9,29 @@ namespace RaftCluster.Node.Http.Leases;
 internal static class GrantLease
 {
     /// <summary>Handles the request.</summary>
-    public static async ValueTask AnswerAsync(Call call)
+    public static async ValueTask RespondAsync(Call call)
     {
-        if ((call.Query.RefuseRest() ?? LeasePath.RefuseOptions(call.Options)) is { } wrong)
+        if ((call.Query.RejectUnknown() ?? LeasePath.RejectOptions(call.Options)) is { } error)
         {
-            await call.RefuseAsync(wrong);
+            await call.RejectAsync(error);
             return;
         }
 
         var (problem, body) = await RequestBody.ReadJsonAsync(call, call.Api.Options.MaxValue);
         if (problem is not null)
         {
-            await call.RefuseAsync(problem);
+            await call.RejectAsync(problem);
             return;
         }
 
         problem = Read(body, out var grant);
         if (problem is not null)
         {
-            await call.RefuseAsync(problem);
+            await call.RejectAsync(problem);
             return;
         }
 
-        await WritePath.RunAsync(call, new LeaseGrant(grant with { On = LeaseScopes.OfMaker(call) }), body);
+        await WritePath.RunAsync(call, new LeaseGrant(grant with { On = LeaseScopes.DescribeCreator(call) }), body);
     }
 
     private static Problem? Read(byte[] body, out Operation.GrantLease grant)
@@ -39,7 +39,7 @@ internal static class GrantLease
         grant = new Operation.GrantLease(0, null);
         if (StrictJson.Check(body) is { } fault)
         {
-            return Refusals.OfInput(fault with { Kind = FaultKind.Malformed });
+            return Rejections.OfInput(fault with { Kind = ValidationErrorKind.Malformed });
         }
 
         using var json = JsonDocument.Parse(body, StrictJson.Options);
@@ -49,7 +49,7 @@ internal static class GrantLease
         reader.End();
         if (reader.Fault is not null || ttl is null)
         {
-            return Refusals.OfInput(
+            return Rejections.OfInput(
                 reader.Fault ?? new Fault("ttl", "is missing: how long the lease lasts without a renewal"));
         }
 

@@ -21,7 +21,7 @@ internal static class LeasePath
     /// Rejects options that make no sense for a lease or a lock: a condition on an entity tag, or a response before the
     /// commit.
     /// </summary>
-    public static Problem? RefuseOptions(RequestOptions options) 
+    public static Problem? RejectOptions(RequestOptions options) 
 {
 if (options.Condition is { } header)
 {
@@ -37,5 +37,5 @@ return null;
 }
 
     /// <summary>Formats milliseconds as a duration, such as <c>10s</c>.</summary>
-    public static string Show(long milliseconds) => Duration.Format(TimeSpan.FromMilliseconds(milliseconds));
+    public static string FormatTtl(long milliseconds) => Duration.Format(TimeSpan.FromMilliseconds(milliseconds));
 }

@@ -46,20 +46,20 @@ internal static class LeaseSpec
             Parameters =
         [
             InQuery("start", Long, "From this lease on: next of the page before."),
-            InQuery("limit", Int.Between(1, LeaseListing.MostAtOnce).Default(LeaseListing.MostAtOnce),
+            InQuery("limit", Int.Between(1, LeaseListing.MaxPageSize).Default(LeaseListing.MaxPageSize),
                 "How many at most."),
             InQuery("ids", Text,
-                $"Only the times of these leases: up to {LeaseListing.MostIds}, with commas between them."),
+                $"Only the times of these leases: up to {LeaseListing.MaxIds}, with commas between them."),
             .. RequestHeaders.OfLeader,
         ],
-            Responses = [new(200, "A page of leases.", Body.Json(AnswerJson.Default.LeaseListBody))],
+            Responses = [new(200, "A page of leases.", Body.Json(ResponseJson.Default.LeaseListBody))],
             Problems = [CommitTimeout],
         };
 
     public static EndpointSpec Get() => new("readLease", "Returns what is left of a lease and what is on it; the leader responds.")
     {
         Parameters = [_id, .. RequestHeaders.OfLeader],
-        Responses = [new(200, "The lease.", Body.Json(AnswerJson.Default.LeaseStateBody)) { IsTypedForHead = true }],
+        Responses = [new(200, "The lease.", Body.Json(ResponseJson.Default.LeaseStateBody)) { IsTypedForHead = true }],
         Problems = [LeaseAbsent, CommitTimeout],
     };
 

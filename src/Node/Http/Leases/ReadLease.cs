@@ -14,29 +14,29 @@ namespace RaftCluster.Node.Http.Leases;
 internal static class ReadLease
 {
     /// <summary>Handles the request.</summary>
-    public static ValueTask AnswerAsync(Call call)
+    public static ValueTask RespondAsync(Call call)
     {
-        var problem = LeasePath.Read(call, out var id) ?? call.Query.RefuseRest()
-            ?? LeasePath.RefuseOptions(call.Options);
+        var problem = LeasePath.Read(call, out var id) ?? call.Query.RejectUnknown()
+            ?? LeasePath.RejectOptions(call.Options);
         return problem is not null
-            ? call.RefuseAsync(problem)
+            ? call.RejectAsync(problem)
             : LeaseRequests.ReadAsync(call, id);
     }
 
-    public static ValueTask ShowAsync(Call call, Result.LeaseFound found)
+    public static ValueTask WriteResponseAsync(Call call, Result.LeaseFound found)
     {
         call.SetHeaders(StatusCodes.Status200OK, found.Revision);
         var (_, id, lease, remaining, rows, hasMore) = found;
         var body = new LeaseStateBody(
             id,
             ExactJson.TextOf(id),
-            LeasePath.Show(lease.TtlMs),
+            LeasePath.FormatTtl(lease.TtlMs),
             (long)remaining.TotalMilliseconds,
             lease.Owner,
             rows.Where(row => row.Table != SystemTables.Locks).Select(LeasedRowBody.Of),
             rows.Where(row => row.Table == SystemTables.Locks).Select(row => Encoding.UTF8.GetString(row.Key.Span)),
             hasMore);
-        return AnswerJson.EndAsync(call, body, AnswerJson.Default.LeaseStateBody);
+        return ResponseJson.EndAsync(call, body, ResponseJson.Default.LeaseStateBody);
     }
 }
 

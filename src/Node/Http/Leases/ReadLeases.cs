@@ -10,48 +10,48 @@ namespace RaftCluster.Node.Http.Leases;
 internal static class ReadLeases
 {
     /// <summary>Handles the request.</summary>
-    public static ValueTask AnswerAsync(Call call)
+    public static ValueTask RespondAsync(Call call)
     {
         var ids = call.Query.Take("ids");
 var start = call.Query.Take("start");
 var limit = call.Query.Take("limit");
-        if ((call.Query.RefuseRest("ids", "start", "limit") ?? LeasePath.RefuseOptions(call.Options)) is { } problem)
+        if ((call.Query.RejectUnknown("ids", "start", "limit") ?? LeasePath.RejectOptions(call.Options)) is { } problem)
         {
-            return call.RefuseAsync(problem);
+            return call.RejectAsync(problem);
         }
 
         var first = start is null ? null : Numbers.Read(start, 1, long.MaxValue);
         if (start is not null && first is null)
         {
-            return call.RefuseAsync(Problem.Malformed("start", "start is not a lease: an integer from 1 is expected"));
+            return call.RejectAsync(Problem.Malformed("start", "start is not a lease: an integer from 1 is expected"));
         }
 
-        if ((limit is null ? LeaseListing.MostAtOnce : Numbers.Read(limit, 1, LeaseListing.MostAtOnce)) is not { } most)
+        if ((limit is null ? LeaseListing.MaxPageSize : Numbers.Read(limit, 1, LeaseListing.MaxPageSize)) is not { } max)
         {
-            return call.RefuseAsync(
-                Problem.Malformed("limit", $"limit is an integer from 1 to {LeaseListing.MostAtOnce}"));
+            return call.RejectAsync(
+                Problem.Malformed("limit", $"limit is an integer from 1 to {LeaseListing.MaxPageSize}"));
         }
 
         if (ids is null)
         {
-            return LeaseListing.PageAsync(call, first, (int)most);
+            return LeaseListing.PageAsync(call, first, (int)max);
         }
 
-        var some = ids.Split(',').Select(static id => Numbers.Read(id, 1, long.MaxValue) ?? 0).ToHashSet();
-        return some.Contains(0) || some.Count > LeaseListing.MostIds || (start ?? limit) is not null
-            ? call.RefuseAsync(Problem.Malformed(
+        var leaseIds = ids.Split(',').Select(static id => Numbers.Read(id, 1, long.MaxValue) ?? 0).ToHashSet();
+        return leaseIds.Contains(0) || leaseIds.Count > LeaseListing.MaxIds || (start ?? limit) is not null
+            ? call.RejectAsync(Problem.Malformed(
                 "ids",
-                $"ids are 1 to {LeaseListing.MostIds} leases with commas between them, and go without start and limit"))
-            : LeaseListing.SomeAsync(call, some);
+                $"ids are 1 to {LeaseListing.MaxIds} leases with commas between them, and go without start and limit"))
+            : LeaseListing.ByIdsAsync(call, leaseIds);
     }
 
-    public static ValueTask ShowAsync(Call call, Result.LeasesListed page)
+    public static ValueTask WriteResponseAsync(Call call, Result.LeasesListed page)
     {
         call.SetHeaders(StatusCodes.Status200OK, page.Revision);
         var items = page.Items.Select(static lease => new ListedLeaseBody(
-            lease.Id, ExactJson.TextOf(lease.Id), LeasePath.Show(lease.TtlMs), lease.RemainingMs, lease.Owner));
+            lease.Id, ExactJson.TextOf(lease.Id), LeasePath.FormatTtl(lease.TtlMs), lease.RemainingMs, lease.Owner));
         var next = page.Next?.ToString(CultureInfo.InvariantCulture);
-        return AnswerJson.EndAsync(call, new(page.Revision, items, next), AnswerJson.Default.LeaseListBody);
+        return ResponseJson.EndAsync(call, new(page.Revision, items, next), ResponseJson.Default.LeaseListBody);
     }
 
     /// <summary>Returns the remaining milliseconds of the leases of a response's rows, by lease id.</summary>
@@ -59,12 +59,12 @@ var limit = call.Query.Take("limit");
     /// <param name="ids">The leases.</param>
     /// <param name="revision">A revision by which all of them were created.</param>
     public static ValueTask<Dictionary<long, long>> TimesAsync(Call call, IEnumerable<long> ids, long revision) =>
-        call.Api.LeaseTimes.OfAsync(
+        call.Api.LeaseTimes.GetAsync(
             call,
             ids,
             revision,
-            (leader, some, end) =>
-                call.Api.Forwarder.AskAsync(leader, $"/v1/leases?ids={string.Join(',', some)}", end));
+            (leader, leaseIds, end) =>
+                call.Api.Forwarder.QueryAsync(leader, $"/v1/leases?ids={string.Join(',', leaseIds)}", end));
 }
 
 [Described(Name = "LeaseList")]

@@ -15,8 +15,8 @@ internal delegate Task RequestHandler(HttpContext http, bool lacksSlot);
 /// The adapter that passes each of Kestrel's requests to the handler. The successive requests of a connection reuse one
 /// context.
 /// </summary>
-/// <param name="answer">Handles one request.</param>
-internal sealed class ApiApplication(RequestHandler answer) : IHttpApplication<ServedContext>
+/// <param name="handler">Handles one request.</param>
+internal sealed class ApiApplication(RequestHandler handler) : IHttpApplication<ServedContext>
 {
     /// <inheritdoc/>
     public ServedContext CreateContext(IFeatureCollection contextFeatures)
@@ -32,7 +32,7 @@ internal sealed class ApiApplication(RequestHandler answer) : IHttpApplication<S
     }
 
     /// <inheritdoc/>
-    public Task ProcessRequestAsync(ServedContext context) => answer(context.Http, context.LacksSlot);
+    public Task ProcessRequestAsync(ServedContext context) => handler(context.Http, context.LacksSlot);
 
     /// <inheritdoc/>
     public void DisposeContext(ServedContext context, Exception? exception) => context.End();
@@ -42,7 +42,7 @@ internal sealed class ApiApplication(RequestHandler answer) : IHttpApplication<S
 /// <param name="features">The server's features of the first request.</param>
 internal sealed class ServedContext(IFeatureCollection features)
 {
-    private readonly HeldConnection? _connection = features.Get<HeldConnection>();
+    private readonly TrackedConnection? _connection = features.Get<TrackedConnection>();
     private readonly IHttp2StreamIdFeature? _stream = features.Get<IHttp2StreamIdFeature>();
 
     /// <summary>The current request.</summary>

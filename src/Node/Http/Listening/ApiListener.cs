@@ -18,63 +18,63 @@ internal sealed class ApiListener : IDisposable
 
     /// <summary>Starts listening for HTTP/1.1 and HTTP/2 on one port.</summary>
     /// <param name="address">The address to listen on.</param>
-    /// <param name="answer">Handles one request.</param>
+    /// <param name="handler">Handles one request.</param>
     /// <param name="logging">Where the server logs.</param>
     /// <param name="time">The clock.</param>
     /// <param name="places">The limit on connections.</param>
     /// <param name="protection">The TLS settings; null for plaintext only.</param>
     /// <exception cref="IOException">The address can't be listened on.</exception>
     public static async Task<ApiListener> StartAsync(
-        IPEndPoint address, RequestHandler answer, ILoggerFactory logging, TimeProvider time, ConnectionPlaces places, PortProtection? protection = null)
+        IPEndPoint address, RequestHandler handler, ILoggerFactory logging, TimeProvider time, ConnectionSlots places, PortProtection? protection = null)
     {
-        var sockets = new BoundedTransport(BareServer.Sockets(logging, MemoryPlan.OfProcess.ClientReadAhead), places);
+        var sockets = new BoundedTransport(BareServer.CreateSocketTransport(logging, MemoryPlan.OfProcess.ClientReadAhead), places);
         var options = Options();
         if (protection is not null)
         {
             options.ApplicationServices = BareServer.TlsServices(logging);
         }
 
-        if (protection is { Clear: null })
+        if (protection is { Plaintext: null })
         {
             // With TLS, client and server negotiate the version of HTTP, so one listener is enough.
             options.Listen(address, Secure);
-            return new ApiListener(await BareServer.StartAsync(options, sockets, new ApiApplication(answer), logging));
+            return new ApiListener(await BareServer.StartAsync(options, sockets, new ApiApplication(handler), logging));
         }
 
-        Speech[] apart = protection is null ? [Speech.Http2] : [Speech.Http2, Speech.Tls];
-        options.Listen(address, at => Clear(at, HttpProtocols.Http1));
-        options.Listen(new SideEndPoint(address, Speech.Http2), at => Clear(at, HttpProtocols.Http2));
+        WireProtocol[] separateProtocols = protection is null ? [WireProtocol.Http2] : [WireProtocol.Http2, WireProtocol.Tls];
+        options.Listen(address, listen => Clear(listen, HttpProtocols.Http1));
+        options.Listen(new ProtocolEndPoint(address, WireProtocol.Http2), listen => Clear(listen, HttpProtocols.Http2));
         if (protection is not null)
         {
-            options.Listen(new SideEndPoint(address, Speech.Tls), Secure);
+            options.Listen(new ProtocolEndPoint(address, WireProtocol.Tls), Secure);
         }
 
-        var transport = new SharedPortTransport(sockets, [address], apart, time);
-        return new ApiListener(await BareServer.StartAsync(options, transport, new ApiApplication(answer), logging));
+        var transport = new SharedPortTransport(sockets, [address], separateProtocols, time);
+        return new ApiListener(await BareServer.StartAsync(options, transport, new ApiApplication(handler), logging));
 
-        void Secure(ListenOptions at)
+        void Secure(ListenOptions listen)
         {
-            at.Protocols = HttpProtocols.Http1AndHttp2;
+            listen.Protocols = HttpProtocols.Http1AndHttp2;
             if (places.Handshakes is { } pool)
             {
-                at.Use(new Handshakes(pool, time).Before);
+                listen.Use(new HandshakeLimiter(pool, time).Before);
             }
 
-            BareServer.Protect(at, protection, isSecure: true);
-            at.Use(Handshakes.After).Use(AuthorityReader.Before).Use(GatheredOutput.Before);
-            at.Use(static next => MeteredInput.Before(next, isHttp2: false));
+            BareServer.ConfigureTls(listen, protection, isSecure: true);
+            listen.Use(HandshakeLimiter.After).Use(AuthorityReader.Before).Use(GatheredOutput.Before);
+            listen.Use(static next => MeteredInput.Before(next, isHttp2: false));
         }
 
-        void Clear(ListenOptions at, HttpProtocols version)
+        void Clear(ListenOptions listen, HttpProtocols version)
         {
-            at.Protocols = version;
-            BareServer.Protect(at, protection, isSecure: false);
+            listen.Protocols = version;
+            BareServer.ConfigureTls(listen, protection, isSecure: false);
             if (version == HttpProtocols.Http2)
             {
-                at.Use(AuthorityReader.Before).Use(GatheredOutput.Before);
+                listen.Use(AuthorityReader.Before).Use(GatheredOutput.Before);
             }
 
-            at.Use(next => MeteredInput.Before(next, version == HttpProtocols.Http2));
+            listen.Use(next => MeteredInput.Before(next, version == HttpProtocols.Http2));
         }
     }
 
@@ -89,11 +89,11 @@ internal sealed class ApiListener : IDisposable
     {
         var kestrel = new KestrelServerOptions { AddServerHeader = false };
         // Accept URLs beyond our own limit (see Dispatcher), because Kestrel would reject them without an explanation.
-        kestrel.Limits.MaxRequestLineSize = 16 * Dispatcher.LongestAddress;
-        kestrel.Limits.Http2.MaxRequestHeaderFieldSize = 2 * Dispatcher.LongestAddress;
+        kestrel.Limits.MaxRequestLineSize = 16 * Dispatcher.MaxUrlLength;
+        kestrel.Limits.Http2.MaxRequestHeaderFieldSize = 2 * Dispatcher.MaxUrlLength;
         // Each handler has its own limit. A somewhat longer body is still read, or a client that is still sending would
         // meet a closed connection before it reads the rejection.
-        kestrel.Limits.MaxRequestBodySize = 16 * RequestBody.Longest;
+        kestrel.Limits.MaxRequestBodySize = 16 * RequestBody.MaxLength;
         // An etcd client that reaches this limit waits silently until a stream ends.
         kestrel.Limits.Http2.MaxStreamsPerConnection = 10_000;
         // Pings detect dead connections, because an etcd client's streams may be idle for days.

@@ -8,15 +8,15 @@ namespace RaftCluster.Node.Http.Listening;
 /// </summary>
 internal static class AuthorityField
 {
-    private const int Index = 1;
+    private const int AuthorityIndex = 1;
 
-    private const int LongestCode = 13;
+    private const int MaxCodeLength = 13;
 
     /// <summary>
     /// The characters of the Huffman codes, in the order of their codes: 10 of five bits, 26 of six, 32 of seven, 6 of
     /// eight, 5 of ten, 3 of eleven, 2 of twelve, and 6 of thirteen.
     /// </summary>
-    private const string Letters =
+    private const string Symbols =
         "012aceiost %-./3456789=A_bdfghlmnpru:BCDEFGHIJKLMNOPQRSTUVWYjkqvwxyz&*,;XZ!\"()?'+|#>\0$@[]~";
 
     /// <summary>Finds the field in a header block.</summary>
@@ -47,14 +47,14 @@ internal static class AuthorityField
             }
 
             var begin = at;
-            if (!TryReadText(block, ref at, out var isCoded, out var text))
+            if (!TryReadText(block, ref at, out var isHuffman, out var text))
             {
                 return null;
             }
 
-            if (index == Index)
+            if (index == AuthorityIndex)
             {
-                return (isCoded ? Decode(text) : Encoding.ASCII.GetString(text)) is { } value ? (begin..at, value) : null;
+                return (isHuffman ? Decode(text) : Encoding.ASCII.GetString(text)) is { } value ? (begin..at, value) : null;
             }
         }
 
@@ -69,9 +69,9 @@ internal static class AuthorityField
             return false;
         }
 
-        var most = (1 << bits) - 1;
-        number = block[at++] & most;
-        for (var shift = 0; number >= most; shift += 7)
+        var prefixMax = (1 << bits) - 1;
+        number = block[at++] & prefixMax;
+        for (var shift = 0; number >= prefixMax; shift += 7)
         {
             if (at >= block.Length || shift > 14)
             {
@@ -89,9 +89,9 @@ internal static class AuthorityField
         return true;
     }
 
-    private static bool TryReadText(ReadOnlySpan<byte> block, ref int at, out bool isCoded, out ReadOnlySpan<byte> text)
+    private static bool TryReadText(ReadOnlySpan<byte> block, ref int at, out bool isHuffman, out ReadOnlySpan<byte> text)
     {
-        isCoded = at < block.Length && block[at] >= 0x80;
+        isHuffman = at < block.Length && block[at] >= 0x80;
         text = default;
         if (!TryReadNumber(block, ref at, 7, out var length) || length > block.Length - at)
         {
@@ -112,7 +112,7 @@ var length = 0;
         {
             code = (code << 1) | ((coded[bit >> 3] >> (7 - (bit & 7))) & 1);
             length++;
-            var letter = length switch
+            var symbol = length switch
             {
                 5 when code < 10 => code,
                 6 when code < 46 => code - 20 + 10,
@@ -124,13 +124,13 @@ var length = 0;
                 13 when code < 8190 => code - 8184 + 84,
                 _ => -1,
             };
-            if (letter >= 0)
+            if (symbol >= 0)
             {
-                text.Append(Letters[letter]);
+                text.Append(Symbols[symbol]);
                 code = 0;
 length = 0;
             }
-            else if (length >= LongestCode)
+            else if (length >= MaxCodeLength)
             {
                 return null;
             }

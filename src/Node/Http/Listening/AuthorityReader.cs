@@ -14,7 +14,7 @@ namespace RaftCluster.Node.Http.Listening;
 internal sealed class AuthorityReader(PipeReader input) : PipeReader
 {
     private const int HeaderLength = 9;
-    private const int LongestPayload = 16 << 10;
+    private const int MaxPayloadLength = 16 << 10;
     private const byte Headers = 1;
     private const byte Padded = 8;
     private const byte Priority = 0x20;
@@ -22,17 +22,17 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
     /// <summary>Frames that were inspected, and not yet consumed.</summary>
     private readonly ArrayBufferWriter<byte> _frames = new();
 
-    private ReadOnlySequence<byte> _shown;
+    private ReadOnlySequence<byte> _lastBuffer;
     private int _consumed;
     private bool _isExamined = true;
-    private bool _hasBegun;
-    private bool _hasAddress;
+    private bool _hasPreface;
+    private bool _hasScheme;
 
     /// <summary>Whether the last read returned <see cref="_frames"/> rather than the input's buffer.</summary>
-    private bool _isOwn;
+    private bool _isBuffered;
 
     /// <summary>Whether nothing needs inspecting any more, so that all bytes pass through unchanged.</summary>
-    private bool _isPlain;
+    private bool _isPassThrough;
 
     private static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
 
@@ -48,22 +48,22 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
     /// <inheritdoc/>
     public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
     {
-        _isOwn = !_isPlain || !IsEmpty;
-        return _isOwn ? ReadFramesAsync(cancellationToken) : input.ReadAsync(cancellationToken);
+        _isBuffered = !_isPassThrough || !IsEmpty;
+        return _isBuffered ? ReadFramesAsync(cancellationToken) : input.ReadAsync(cancellationToken);
     }
 
     /// <inheritdoc/>
     public override bool TryRead(out ReadResult result)
     {
-        _isOwn = !_isPlain || !IsEmpty;
-        if (!_isOwn)
+        _isBuffered = !_isPassThrough || !IsEmpty;
+        if (!_isBuffered)
         {
             return input.TryRead(out result);
         }
 
         if (!_isExamined)
         {
-            result = Show(isCanceled: false, isCompleted: false);
+            result = CurrentResult(isCanceled: false, isCompleted: false);
             return true;
         }
 
@@ -72,9 +72,9 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
             return false;
         }
 
-        Take(result);
+        BufferFrames(result);
         var hasNew = !_isExamined || result.IsCanceled || result.IsCompleted;
-        result = Show(result.IsCanceled, result.IsCompleted);
+        result = CurrentResult(result.IsCanceled, result.IsCompleted);
         return hasNew;
     }
 
@@ -84,14 +84,14 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
     /// <inheritdoc/>
     public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
     {
-        if (!_isOwn)
+        if (!_isBuffered)
         {
             input.AdvanceTo(consumed, examined);
             return;
         }
 
-        _isExamined = _shown.Slice(examined).IsEmpty;
-        _consumed += (int)_shown.Slice(_shown.Start, consumed).Length;
+        _isExamined = _lastBuffer.Slice(examined).IsEmpty;
+        _consumed += (int)_lastBuffer.Slice(_lastBuffer.Start, consumed).Length;
         if (IsEmpty)
         {
             _frames.ResetWrittenCount();
@@ -112,35 +112,35 @@ var isCompleted = false;
         while (_isExamined && !isCanceled && !isCompleted)
         {
             var read = await input.ReadAsync(stop);
-            Take(read);
+            BufferFrames(read);
             isCanceled = read.IsCanceled;
 isCompleted = read.IsCompleted;
         }
 
-        return Show(isCanceled, isCompleted);
+        return CurrentResult(isCanceled, isCompleted);
     }
 
-    private ReadResult Show(bool isCanceled, bool isCompleted)
+    private ReadResult CurrentResult(bool isCanceled, bool isCompleted)
     {
-        _shown = new ReadOnlySequence<byte>(_frames.WrittenMemory[_consumed..]);
-        return new ReadResult(_shown, isCanceled, isCompleted);
+        _lastBuffer = new ReadOnlySequence<byte>(_frames.WrittenMemory[_consumed..]);
+        return new ReadResult(_lastBuffer, isCanceled, isCompleted);
     }
 
     /// <summary>Moves the complete frames from the input to <see cref="_frames"/>.</summary>
-    private void Take(in ReadResult read)
+    private void BufferFrames(in ReadResult read)
     {
         var rest = read.Buffer;
-        while (!_isPlain && TryTake(ref rest))
+        while (!_isPassThrough && TryBufferFrame(ref rest))
         {
             _isExamined = false;
         }
 
-        if ((_isPlain || read.IsCompleted) && !rest.IsEmpty)
+        if ((_isPassThrough || read.IsCompleted) && !rest.IsEmpty)
         {
             // Buffer the rest too, so that it does not overtake the inspected frames.
-            foreach (var part in rest)
+            foreach (var segment in rest)
             {
-                _frames.Write(part.Span);
+                _frames.Write(segment.Span);
             }
 
             rest = rest.Slice(rest.End);
@@ -150,15 +150,15 @@ isCompleted = read.IsCompleted;
         input.AdvanceTo(rest.Start, read.Buffer.End);
     }
 
-    private bool TryTake(ref ReadOnlySequence<byte> rest)
+    private bool TryBufferFrame(ref ReadOnlySequence<byte> rest)
     {
-        if (!_hasBegun)
+        if (!_hasPreface)
         {
             Span<byte> begin = stackalloc byte[(int)Math.Min(rest.Length, Preface.Length)];
             rest.Slice(0, begin.Length).CopyTo(begin);
-            _isPlain = !Preface.StartsWith(begin);
-            _hasBegun = begin.Length == Preface.Length;
-            if (_isPlain || !_hasBegun)
+            _isPassThrough = !Preface.StartsWith(begin);
+            _hasPreface = begin.Length == Preface.Length;
+            if (_isPassThrough || !_hasPreface)
             {
                 return false;
             }
@@ -178,8 +178,8 @@ isCompleted = read.IsCompleted;
         var length = HeaderLength + (BinaryPrimitives.ReadInt32BigEndian(header) >>> 8);
 
         // The server rejects a longer frame by its header. Waiting for its end could take any amount of memory.
-        _isPlain = length > HeaderLength + LongestPayload;
-        if (_isPlain || rest.Length < length)
+        _isPassThrough = length > HeaderLength + MaxPayloadLength;
+        if (_isPassThrough || rest.Length < length)
         {
             return false;
         }
@@ -188,17 +188,17 @@ isCompleted = read.IsCompleted;
         if (header[3] == Headers)
         {
             var headers = frame.ToArray();
-            var changed = ByName(headers);
+            var changed = WithoutScheme(headers);
             // A client whose first request has a plain host name will keep doing so.
-            _hasAddress |= changed is not null;
-            _isPlain = !_hasAddress;
+            _hasScheme |= changed is not null;
+            _isPassThrough = !_hasScheme;
             _frames.Write(changed ?? headers);
         }
         else
         {
-            foreach (var part in frame)
+            foreach (var segment in frame)
             {
-                _frames.Write(part.Span);
+                _frames.Write(segment.Span);
             }
         }
 
@@ -209,7 +209,7 @@ isCompleted = read.IsCompleted;
     /// <summary>
     /// Returns the HEADERS frame with the scheme removed from its authority; null if there is none to remove.
     /// </summary>
-    private static byte[]? ByName(byte[] frame)
+    private static byte[]? WithoutScheme(byte[] frame)
     {
         var begin = HeaderLength + ((frame[4] & Padded) != 0 ? 1 : 0) + ((frame[4] & Priority) != 0 ? 5 : 0);
         if (begin > frame.Length || AuthorityField.Find(frame.AsSpan(begin)) is not { } field)

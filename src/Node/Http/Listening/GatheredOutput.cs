@@ -16,7 +16,7 @@ internal static class GatheredOutput
         readerScheduler: new BehindWaitingWork(), writerScheduler: PipeScheduler.ThreadPool, useSynchronizationContext: false);
 
     /// <summary>How long a client has to read the last responses of a connection that ends.</summary>
-    private static readonly TimeSpan _lastBytes = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan _drainTimeout = TimeSpan.FromMinutes(1);
 
     /// <summary>The connection middleware that installs the batching.</summary>
     public static ConnectionDelegate Before(ConnectionDelegate next) => async connection =>
@@ -28,19 +28,19 @@ internal static class GatheredOutput
         }
 
         var transport = connection.Transport;
-var answers = new Pipe(_options);
-        var sending = SendAsync(answers.Reader, transport.Output);
-        connection.Transport = new DuplexPipe(transport.Input, answers.Writer);
+var responses = new Pipe(_options);
+        var sending = SendAsync(responses.Reader, transport.Output);
+        connection.Transport = new DuplexPipe(transport.Input, responses.Writer);
         try
         {
             await next(connection);
         }
         finally
         {
-            await answers.Writer.CompleteAsync();
+            await responses.Writer.CompleteAsync();
             try
             {
-                await sending.WaitAsync(_lastBytes);
+                await sending.WaitAsync(_drainTimeout);
             }
             catch (TimeoutException)
             {
@@ -52,20 +52,20 @@ var answers = new Pipe(_options);
         }
     };
 
-    private static async Task SendAsync(PipeReader answers, PipeWriter output)
+    private static async Task SendAsync(PipeReader responses, PipeWriter output)
     {
         try
         {
             ReadResult read;
             do
             {
-                read = await answers.ReadAsync();
-                foreach (var part in read.Buffer)
+                read = await responses.ReadAsync();
+                foreach (var segment in read.Buffer)
                 {
-                    output.Write(part.Span);
+                    output.Write(segment.Span);
                 }
 
-                answers.AdvanceTo(read.Buffer.End);
+                responses.AdvanceTo(read.Buffer.End);
             }
             while (!(await output.FlushAsync()).IsCompleted && !read.IsCompleted);
         }
@@ -75,7 +75,7 @@ var answers = new Pipe(_options);
         }
         finally
         {
-            await answers.CompleteAsync();
+            await responses.CompleteAsync();
         }
     }
 

@@ -50,12 +50,12 @@ internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread) : Mete
     /// <inheritdoc/>
     protected override void Count(in ReadOnlySequence<byte> consumed, long left)
     {
-        foreach (var part in consumed)
+        foreach (var segment in consumed)
         {
-            var rest = part.Span;
+            var rest = segment.Span;
             while (!rest.IsEmpty)
             {
-                rest = rest[Take(rest)..];
+                rest = rest[Consume(rest)..];
             }
         }
     }
@@ -70,7 +70,7 @@ internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread) : Mete
 
     /// <summary>Consumes bytes up to the end of the preface, of a frame's header or of its payload.</summary>
     /// <returns>The number of bytes consumed.</returns>
-    private int Take(ReadOnlySpan<byte> bytes)
+    private int Consume(ReadOnlySpan<byte> bytes)
     {
         var end = _arrived switch
         {

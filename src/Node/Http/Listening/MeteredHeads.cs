@@ -11,10 +11,10 @@ namespace RaftCluster.Node.Http.Listening;
 /// </summary>
 /// <param name="input">What the client sends.</param>
 /// <param name="connection">The connection.</param>
-internal sealed class MeteredHeads(PipeReader input, HeldConnection connection) : MeteredInput(input)
+internal sealed class MeteredHeads(PipeReader input, TrackedConnection connection) : MeteredInput(input)
 {
     /// <summary>The server's limit. What it consumes beyond that is the rest of a body, which it drops.</summary>
-    private const int LongestHeaders = 32 << 10;
+    private const int MaxHeadersLength = 32 << 10;
 
     private long _requests;
     private long _consumed;
@@ -36,8 +36,8 @@ internal sealed class MeteredHeads(PipeReader input, HeldConnection connection) 
         }
 
         // The server keeps them as UTF-16.
-        var bytes = 2 * (_longestLine + Math.Min(_consumed, LongestHeaders));
-        if (connection.Input?.TryResize(Math.Max(0, bytes - UnreadBytes.Free)) == false)
+        var bytes = 2 * (_longestLine + Math.Min(_consumed, MaxHeadersLength));
+        if (connection.Input?.TryResize(Math.Max(0, bytes - UnreadBytes.UnchargedBytes)) == false)
         {
             connection.Abort(new ConnectionAbortedException("the node has no memory for a long head of a request"));
         }

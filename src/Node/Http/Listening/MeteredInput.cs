@@ -22,7 +22,7 @@ internal abstract class MeteredInput(PipeReader input) : PipeReader
     public static ConnectionDelegate Before(ConnectionDelegate next, bool isHttp2) => connection =>
     {
         var tls = connection.Features.Get<ITlsApplicationProtocolFeature>();
-        var held = connection.Features.Get<HeldConnection>()!;
+        var held = connection.Features.Get<TrackedConnection>()!;
         var transport = connection.Transport;
         MeteredInput metered = tls?.ApplicationProtocol.Span.SequenceEqual("h2"u8) ?? isHttp2
             ? new MeteredFrames(transport.Input, held.CountUnread())

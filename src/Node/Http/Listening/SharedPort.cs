@@ -10,24 +10,24 @@ namespace RaftCluster.Node.Http.Listening;
 /// Accepts connections on one address, and dispatches each to one of several listeners by the protocol that its first
 /// bytes reveal.
 /// </summary>
-/// <param name="apart">
+/// <param name="separateProtocols">
 /// The protocols that have their own listener. All others go to the listener that owns the socket.
 /// </param>
 /// <param name="time">The clock.</param>
-internal sealed class SharedPort(IReadOnlyCollection<Speech> apart, TimeProvider time) : IAsyncDisposable
+internal sealed class SharedPort(IReadOnlyCollection<WireProtocol> separateProtocols, TimeProvider time) : IAsyncDisposable
 {
     /// <summary>
     /// How long a new connection may send nothing. Kestrel's own limits apply only after it is dispatched.
     /// </summary>
-    private static readonly TimeSpan _silence = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan _firstBytesTimeout = TimeSpan.FromMinutes(2);
 
-    private readonly Dictionary<Speech, Channel<ConnectionContext>> _sides =
-        apart.Append(Speech.Other).ToDictionary(speech => speech, _ => Channel.CreateUnbounded<ConnectionContext>());
+    private readonly Dictionary<WireProtocol, Channel<ConnectionContext>> _queues =
+        separateProtocols.Append(WireProtocol.Other).ToDictionary(protocol => protocol, _ => Channel.CreateUnbounded<ConnectionContext>());
 
     private readonly CancellationTokenSource _stop = new();
     private IConnectionListener? _sockets;
     private Task _accepting = Task.CompletedTask;
-    private int _underWay = 1;
+    private int _pending = 1;
 
     /// <summary>Starts accepting connections.</summary>
     /// <returns>The listener that owns the socket.</returns>
@@ -35,11 +35,11 @@ internal sealed class SharedPort(IReadOnlyCollection<Speech> apart, TimeProvider
     {
         _sockets = sockets;
         _accepting = BackgroundTasks.WatchAsync("listener", OnFailure.EndNode, AcceptAsync(sockets));
-        return new Side(this, sockets.EndPoint, _sides[Speech.Other].Reader);
+        return new ProtocolListener(this, sockets.EndPoint, _queues[WireProtocol.Other].Reader);
     }
 
     /// <returns>The listener for one of the separate protocols.</returns>
-    public IConnectionListener Apart(SideEndPoint endPoint) => new Side(this, endPoint, _sides[endPoint.Speech].Reader);
+    public IConnectionListener ListenerFor(ProtocolEndPoint endPoint) => new ProtocolListener(this, endPoint, _queues[endPoint.Protocol].Reader);
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
@@ -69,8 +69,8 @@ internal sealed class SharedPort(IReadOnlyCollection<Speech> apart, TimeProvider
             while (await sockets.AcceptAsync(CancellationToken.None) is { } connection)
             {
                 connection.Features.Set<IMemoryPoolFeature>(BlockPool.Instance);
-                Interlocked.Increment(ref _underWay);
-                BackgroundTasks.Forget("new connection", OnFailure.Log, DealAsync(connection));
+                Interlocked.Increment(ref _pending);
+                BackgroundTasks.Forget("new connection", OnFailure.Log, DispatchAsync(connection));
             }
         }
         catch (Exception failed)
@@ -84,14 +84,14 @@ internal sealed class SharedPort(IReadOnlyCollection<Speech> apart, TimeProvider
     }
 
     /// <summary>Waits for the first bytes of one connection; others are accepted meanwhile.</summary>
-    private async Task DealAsync(ConnectionContext connection)
+    private async Task DispatchAsync(ConnectionContext connection)
     {
         try
         {
-            using var limit = new CancellationTokenSource(_silence, time);
+            using var limit = new CancellationTokenSource(_firstBytesTimeout, time);
             using var stop = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, _stop.Token);
-            var speech = await Opening.ReadAsync(connection.Transport.Input, stop.Token);
-            if (speech is not { } spoken || !_sides.GetValueOrDefault(spoken, _sides[Speech.Other]).Writer.TryWrite(connection))
+            var protocol = await ProtocolDetector.ReadAsync(connection.Transport.Input, stop.Token);
+            if (protocol is not { } detected || !_queues.GetValueOrDefault(detected, _queues[WireProtocol.Other]).Writer.TryWrite(connection))
             {
                 await connection.DisposeAsync();
             }
@@ -116,7 +116,7 @@ internal sealed class SharedPort(IReadOnlyCollection<Speech> apart, TimeProvider
     /// <summary>The listeners end when the last accepted connection has been dispatched.</summary>
     private void End()
     {
-        if (Interlocked.Decrement(ref _underWay) == 0)
+        if (Interlocked.Decrement(ref _pending) == 0)
         {
             Complete(failed: null);
         }
@@ -124,21 +124,21 @@ internal sealed class SharedPort(IReadOnlyCollection<Speech> apart, TimeProvider
 
     private void Complete(Exception? failed)
     {
-        foreach (var side in _sides.Values)
+        foreach (var side in _queues.Values)
         {
             side.Writer.TryComplete(failed);
         }
     }
 
-    private sealed class Side(SharedPort port, EndPoint endPoint, ChannelReader<ConnectionContext> dealt) : IConnectionListener
+    private sealed class ProtocolListener(SharedPort port, EndPoint endPoint, ChannelReader<ConnectionContext> connections) : IConnectionListener
     {
         public EndPoint EndPoint => endPoint;
 
         public async ValueTask<ConnectionContext?> AcceptAsync(CancellationToken cancellationToken = default)
         {
-            while (await dealt.WaitToReadAsync(cancellationToken))
+            while (await connections.WaitToReadAsync(cancellationToken))
             {
-                if (dealt.TryRead(out var connection))
+                if (connections.TryRead(out var connection))
                 {
                     return connection;
                 }
@@ -152,7 +152,7 @@ internal sealed class SharedPort(IReadOnlyCollection<Speech> apart, TimeProvider
         public async ValueTask DisposeAsync()
         {
             await port.DisposeAsync();
-            while (dealt.TryRead(out var connection))
+            while (connections.TryRead(out var connection))
             {
                 connection.Abort();
                 await connection.DisposeAsync();

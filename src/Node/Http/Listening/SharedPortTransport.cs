@@ -11,25 +11,25 @@ namespace RaftCluster.Node.Http.Listening;
 /// </summary>
 /// <param name="sockets">The underlying socket transport.</param>
 /// <param name="shared">The addresses to share.</param>
-/// <param name="apart">The protocols that have their own endpoint (<see cref="SideEndPoint"/>).</param>
+/// <param name="separateProtocols">The protocols that have their own endpoint (<see cref="ProtocolEndPoint"/>).</param>
 /// <param name="time">The clock.</param>
 internal sealed class SharedPortTransport(
-    BoundedTransport sockets, IEnumerable<IPEndPoint> shared, IReadOnlyCollection<Speech> apart, TimeProvider time)
+    BoundedTransport sockets, IEnumerable<IPEndPoint> shared, IReadOnlyCollection<WireProtocol> separateProtocols, TimeProvider time)
     : IConnectionListenerFactory, IConnectionListenerFactorySelector
 {
     private readonly HashSet<IPEndPoint> _shared = [.. shared];
     private readonly ConcurrentDictionary<IPEndPoint, SharedPort> _ports = new();
 
     /// <inheritdoc/>
-    public bool CanBind(EndPoint endpoint) => endpoint is SideEndPoint || sockets.CanBind(endpoint);
+    public bool CanBind(EndPoint endpoint) => endpoint is ProtocolEndPoint || sockets.CanBind(endpoint);
 
     /// <inheritdoc/>
     public async ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default)
     {
         switch (endpoint)
         {
-            case SideEndPoint side:
-                return PortOf(side.Shared).Apart(side);
+            case ProtocolEndPoint side:
+                return PortOf(side.Shared).ListenerFor(side);
             case IPEndPoint address when _shared.Contains(address):
                 var port = PortOf(address);
                 var listener = await sockets.BindAsync(endpoint, cancellationToken);
@@ -39,5 +39,5 @@ internal sealed class SharedPortTransport(
         }
     }
 
-    private SharedPort PortOf(IPEndPoint address) => _ports.GetOrAdd(address, _ => new SharedPort(apart, time));
+    private SharedPort PortOf(IPEndPoint address) => _ports.GetOrAdd(address, _ => new SharedPort(separateProtocols, time));
 }

@@ -10,6 +10,6 @@ namespace RaftCluster.Node.Http.Locks;
 internal static class AcquireLock
 {
     /// <summary>Handles the request.</summary>
-    public static ValueTask AnswerAsync(Call call) =>
-        LockRequest.Read(call, out var acquire, out var wait) is { } problem ? call.RefuseAsync(problem) : LockRequests.AcquireAsync(call, acquire, wait);
+    public static ValueTask RespondAsync(Call call) =>
+        LockRequest.Read(call, out var acquire, out var wait) is { } problem ? call.RejectAsync(problem) : LockRequests.AcquireAsync(call, acquire, wait);
 }

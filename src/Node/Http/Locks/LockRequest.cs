@@ -16,18 +16,18 @@ internal static class LockRequest
         var options = call.Options;
         wait = options.WaitParameter ?? TimeSpan.Zero;
         var problem = LockPath.Read(call, out var name);
-        var unclear = LeaseChecks.ReadTtl(call.Query.Take("ttl") ?? DefaultTtl, out var ttl);
-        problem ??= unclear;
+        var nextProblem = LeaseChecks.ReadTtl(call.Query.Take("ttl") ?? DefaultTtl, out var ttl);
+        problem ??= nextProblem;
         var owner = call.Query.Take("owner");
         problem ??= owner is null ? null : LeaseChecks.CheckOwner(owner);
-        unclear = LockRequests.BindGuards(call.Api, name, call.Query.TakeAll("guard"), call.Query.Take("guard-table"), out var guards);
-        problem ??= unclear ?? call.Query.RefuseRest("ttl", "owner", "guard", "guard-table")
-            ?? LeasePath.RefuseOptions(options);
+        nextProblem = LockRequests.BindGuards(call.Api, name, call.Query.TakeAll("guard"), call.Query.Take("guard-table"), out var guards);
+        problem ??= nextProblem ?? call.Query.RejectUnknown("ttl", "owner", "guard", "guard-table")
+            ?? LeasePath.RejectOptions(options);
         if (problem is null && options.WaitParameter is not null && !options.IsForwarded)
         {
             // The wait is for the lock. The commit gets its own time in addition.
             var both = wait + call.Api.Options.Wait;
-            options.Wait = both < RequestOptions.LongestWait ? both : RequestOptions.LongestWait;
+            options.Wait = both < RequestOptions.MaxWait ? both : RequestOptions.MaxWait;
         }
 
         acquire = new Operation.AcquireLock(
@@ -47,7 +47,7 @@ internal static class LockRequest
         }
 
         var owner = Guid.CreateVersion7(call.Api.Time.GetUtcNow()).ToString();
-        call.Add("owner", owner);
+        call.AddForwardedParameter("owner", owner);
         return owner;
     }
 }

@@ -37,17 +37,17 @@ internal static class LockSpec
         [
             InQuery("prefix", Text, "Only names with this prefix."),
             InQuery("start", Text, "From this name on: next of the page before."),
-            InQuery("limit", Int.Between(1, ReadLocks.MostAtOnce).Default(ReadLocks.MostAtOnce), "How many at most."),
+            InQuery("limit", Int.Between(1, ReadLocks.MaxPageSize).Default(ReadLocks.MaxPageSize), "How many at most."),
             .. RequestHeaders.OfReads,
         ],
-        Responses = [new(200, "A page of locks.", Body.Json(AnswerJson.Default.LockListBody))],
+        Responses = [new(200, "A page of locks.", Body.Json(ResponseJson.Default.LockListBody))],
         Problems = [CommitTimeout],
     };
 
     public static EndpointSpec Get() => new("readLock", "Returns who holds a lock, who waits for it, and which keys it guards.")
     {
         Parameters = [_name, .. RequestHeaders.OfReads],
-        Responses = [new(200, "The lock.", Body.Json(AnswerJson.Default.LockStateBody)) { IsTypedForHead = true }],
+        Responses = [new(200, "The lock.", Body.Json(ResponseJson.Default.LockStateBody)) { IsTypedForHead = true }],
         Problems = [Absent, CommitTimeout],
     };
 
@@ -72,7 +72,7 @@ internal static class LockSpec
             InQuery(
                 "wait",
                 Period,
-                $"How long to wait for it when another holds it, up to {Duration.Format(RequestOptions.LongestWait)}; "
+                $"How long to wait for it when another holds it, up to {Duration.Format(RequestOptions.MaxWait)}; "
                 + "without, the response comes at once. The commit has a time limit of its own."),
             InQuery(
                 "owner",
@@ -83,7 +83,7 @@ internal static class LockSpec
                 "guard",
                 ArrayOf(Text),
                 "Keys that begin with this can be written only with the fence of this lock's "
-                + $"present holder, until the guard is dropped; may be specified up to {LockRequests.MostGuards} times."),
+                + $"present holder, until the guard is dropped; may be specified up to {LockRequests.MaxGuards} times."),
             InQuery("guard-table", Text.Default(TableNames.KeyValue), "The table of those keys."),
             .. RequestHeaders.OfWrites,
         ],

@@ -9,14 +9,14 @@ namespace RaftCluster.Node.Http.Locks;
 internal static class ReadLock
 {
     /// <summary>Handles the request.</summary>
-    public static ValueTask AnswerAsync(Call call)
+    public static ValueTask RespondAsync(Call call)
     {
-        var problem = LockPath.Read(call, out var name) ?? call.Query.RefuseRest()
-            ?? LeasePath.RefuseOptions(call.Options);
-        return problem is not null ? call.RefuseAsync(problem) : ReadPath.RunAsync(call, new LockLookup(name));
+        var problem = LockPath.Read(call, out var name) ?? call.Query.RejectUnknown()
+            ?? LeasePath.RejectOptions(call.Options);
+        return problem is not null ? call.RejectAsync(problem) : ReadPath.RunAsync(call, new LockLookup(name));
     }
 
-    public static ValueTask ShowAsync(Call call, Result.LockFound found)
+    public static ValueTask WriteResponseAsync(Call call, Result.LockFound found)
     {
         call.SetHeaders(StatusCodes.Status200OK, found.Revision);
         var row = found.Row;
@@ -24,12 +24,12 @@ internal static class ReadLock
             found.Name,
             row.Holder?.Owner,
             row.Holder?.Lease,
-            row.Holder is { } holder ? Instant.Show(holder.Since) : null,
+            row.Holder is { } holder ? Instant.Format(holder.Since) : null,
             row.Fence,
             row.Guards,
-            row.Waiters.Select(static waiter => new WaiterBody(waiter.Owner, waiter.Lease, Instant.Show(waiter.Since))),
+            row.Waiters.Select(static waiter => new WaiterBody(waiter.Owner, waiter.Lease, Instant.Format(waiter.Since))),
             found.Revision);
-        return AnswerJson.EndAsync(call, body, AnswerJson.Default.LockStateBody);
+        return ResponseJson.EndAsync(call, body, ResponseJson.Default.LockStateBody);
     }
 }
 

@@ -11,33 +11,33 @@ internal static class ReadLocks
     /// <summary>The parameters that it knows.</summary>
     private static readonly string[] _parameters = ["prefix", "start", "limit"];
 
-    public const int MostAtOnce = 1000;
+    public const int MaxPageSize = 1000;
 
     /// <summary>Handles the request.</summary>
-    public static ValueTask AnswerAsync(Call call)
+    public static ValueTask RespondAsync(Call call)
     {
         byte[]? start = null;
         var problem = call.Query.TakeBound("prefix", out var prefix) ?? call.Query.TakeBound("start", out start);
-        var limit = call.Query.Take("limit") is { } text ? Numbers.Read(text, 1, MostAtOnce) : MostAtOnce;
+        var limit = call.Query.Take("limit") is { } text ? Numbers.Read(text, 1, MaxPageSize) : MaxPageSize;
         problem = problem
-            ?? (limit is null ? Problem.Malformed("limit", $"limit is an integer from 1 to {MostAtOnce}") : null)
-            ?? call.Query.RefuseRest(_parameters)
-            ?? LeasePath.RefuseOptions(call.Options);
-        return problem is not null ? call.RefuseAsync(problem) : ReadPath.RunAsync(call, new LockListing(prefix ?? [], start ?? [], (int)limit!.Value));
+            ?? (limit is null ? Problem.Malformed("limit", $"limit is an integer from 1 to {MaxPageSize}") : null)
+            ?? call.Query.RejectUnknown(_parameters)
+            ?? LeasePath.RejectOptions(call.Options);
+        return problem is not null ? call.RejectAsync(problem) : ReadPath.RunAsync(call, new LockListing(prefix ?? [], start ?? [], (int)limit!.Value));
     }
 
-    public static ValueTask ShowAsync(Call call, Result.LocksListed page)
+    public static ValueTask WriteResponseAsync(Call call, Result.LocksListed page)
     {
         call.SetHeaders(StatusCodes.Status200OK, page.Revision);
         var items = page.Items.Select(static item => new ListedLockBody(
             item.Name,
             item.Row.Holder?.Owner,
             item.Row.Holder?.Lease,
-            item.Row.Holder is { } holder ? Instant.Show(holder.Since) : null,
+            item.Row.Holder is { } holder ? Instant.Format(holder.Since) : null,
             item.Row.Fence,
             item.Row.Guards,
             item.Waiting));
-        return AnswerJson.EndAsync(call, new(page.Revision, items, page.Next), AnswerJson.Default.LockListBody);
+        return ResponseJson.EndAsync(call, new(page.Revision, items, page.Next), ResponseJson.Default.LockListBody);
     }
 }
 

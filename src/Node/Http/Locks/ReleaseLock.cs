@@ -11,10 +11,10 @@ namespace RaftCluster.Node.Http.Locks;
 internal static class ReleaseLock
 {
     /// <summary>Handles the request.</summary>
-    public static ValueTask AnswerAsync(Call call)
+    public static ValueTask RespondAsync(Call call)
     {
-        var problem = Read(call, out var release) ?? LeasePath.RefuseOptions(call.Options);
-        return problem is not null ? call.RefuseAsync(problem) : WritePath.RunAsync(call, new LockRelease(release), body: default);
+        var problem = Read(call, out var release) ?? LeasePath.RejectOptions(call.Options);
+        return problem is not null ? call.RejectAsync(problem) : WritePath.RunAsync(call, new LockRelease(release), body: default);
     }
 
     private static Problem? Read(Call call, out Operation.ReleaseLock release)
@@ -28,12 +28,12 @@ internal static class ReleaseLock
             problem ??= number == 0 ? Problem.Malformed("fence", "fence is not a fence: an integer from 1 is expected") : null;
         }
 
-        var unclear = call.Query.TakeSwitch("force", out var force);
-        problem ??= unclear;
+        var switchProblem = call.Query.TakeFlag("force", out var force);
+        problem ??= switchProblem;
         var guard = call.Query.TakeAll("guard");
         problem ??= guard is [] or ["drop"] ? null : Problem.Malformed("guard", "guard is 'drop' when a lock is given back");
         problem ??= owner is null ? null : LeaseChecks.CheckOwner(owner);
-        problem ??= call.Query.RefuseRest("owner", "fence", "force", "guard");
+        problem ??= call.Query.RejectUnknown("owner", "fence", "force", "guard");
         problem ??= owner is null && number == 0 && !force
             ? Problem.Malformed("owner", "whose holding is meant? owner, fence or force=true says it")
             : null;

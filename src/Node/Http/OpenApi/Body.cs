@@ -13,7 +13,7 @@ internal sealed record Body(Map Content)
 
     public static Body Json(Schema schema) => Of(schema, "application/json");
 
-    public static Body Json(JsonTypeInfo answer) => Json(TypeSchema.Of(answer));
+    public static Body Json(JsonTypeInfo response) => Json(TypeSchema.Of(response));
 
     public static Body Of(Schema schema, params string[] mediaTypes) => new(Map.Of(mediaTypes, type => type, _ => new Map { ["schema"] = schema }));
 

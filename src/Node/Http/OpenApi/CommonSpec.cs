@@ -18,7 +18,7 @@ internal static class CommonSpec
 
     private const string WhenRounded = "when it is above 2^53, which JavaScript rounds.";
 
-    public static readonly string TtlRange = $"{Duration.Format(LeaseChecks.ShortestTtl)} to {Duration.Format(LeaseChecks.LongestTtl)}";
+    public static readonly string TtlRange = $"{Duration.Format(LeaseChecks.MinTtl)} to {Duration.Format(LeaseChecks.MaxTtl)}";
 
     public static readonly Parameter TableName = InPath(
         "table",

@@ -18,7 +18,7 @@ internal static class OpenApiDocument
         + "A response that the leader gave for another node carries the leader's headers, but Raft-Node and Raft-Role are of the node "
         + "that the client talks to.\n\n"
         + "A request that is no HTTP (a malformed request line or header, NUL in the path) gets 400, 414 or 431 by the server "
-        + $"underneath, without a body. An address of more than {Dispatcher.LongestAddress:N0} bytes is 414 too.";
+        + $"underneath, without a body. An address of more than {Dispatcher.MaxUrlLength:N0} bytes is 414 too.";
 
     /// <summary>The document of these routes, as JSON.</summary>
     public static byte[] Generate(IEnumerable<Route> routes)
@@ -57,7 +57,7 @@ internal static class OpenApiDocument
             var inPath = Array.FindAll(spec.Parameters, parameter => parameter.IsInPath);
             var fault = !ids.Add(spec.Id) ? $"the id {spec.Id} is taken"
                 : !parts.SequenceEqual(inPath.Select(parameter => parameter.Name)) ? "its InPath parameters are not those of the path"
-                : spec.Parameters.DistinctBy(parameter => $"{parameter.Place} {parameter.Name}").Count() < spec.Parameters.Length ? "a parameter is there twice"
+                : spec.Parameters.DistinctBy(parameter => $"{parameter.Location} {parameter.Name}").Count() < spec.Parameters.Length ? "a parameter is there twice"
                 : null;
             if (fault is not null)
             {
@@ -80,7 +80,7 @@ internal static class OpenApiDocument
 
     private static Map DescribeVerb(Route route, RouteVerb verb, EndpointSpec spec)
     {
-        var right = verb.IsHead || HttpMethods.IsGet(verb.Verb) ? route.ToRead : route.ToWrite;
+        var right = verb.IsHead || HttpMethods.IsGet(verb.Verb) ? route.RightToRead : route.RightToWrite;
         List<Response> responses = [.. spec.Responses, .. ProblemSpec.Responses(ProblemsOf(verb, spec, right))];
         if (spec.Parameters.Contains(RequestHeaders.Forward))
         {
@@ -120,7 +120,7 @@ internal static class OpenApiDocument
             problems.UnionWith([ProblemCode.RequestTimeout, ProblemCode.TooLarge, ProblemCode.UnsupportedMediaType]);
         }
 
-        if (Audited.NameOf(verb.Answer) is not null)
+        if (Audited.NameOf(verb.Handler) is not null)
         {
             problems.Add(ProblemCode.AuditFailed);
         }

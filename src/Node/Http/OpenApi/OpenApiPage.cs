@@ -9,11 +9,11 @@ internal static class OpenApiPage
     private static object? _documentLock;
 
     /// <summary>Handles the request.</summary>
-    public static async ValueTask AnswerAsync(Call call)
+    public static async ValueTask RespondAsync(Call call)
     {
-        if (call.Query.RefuseRest() is { } problem)
+        if (call.Query.RejectUnknown() is { } problem)
         {
-            await call.RefuseAsync(problem);
+            await call.RejectAsync(problem);
             return;
         }
 

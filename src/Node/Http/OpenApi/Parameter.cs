@@ -3,13 +3,13 @@ using RaftCluster.Node.Api;
 namespace RaftCluster.Node.Http.OpenApi;
 
 /// <summary>Describes a path segment, a query parameter or a header of a request in the OpenAPI document.</summary>
-internal sealed record Parameter(string Place, string Name, Schema Schema, string Description)
+internal sealed record Parameter(string Location, string Name, Schema Schema, string Description)
 {
     public bool IsRequired { get; init; }
 
     public bool MayBeEmpty { get; init; }
 
-    public bool IsInPath => Place == "path";
+    public bool IsInPath => Location == "path";
 
     /// <summary>The errors that any endpoint with this parameter can return.</summary>
     public ProblemCode[] Problems { get; init; } = [];
@@ -30,7 +30,7 @@ internal sealed record Parameter(string Place, string Name, Schema Schema, strin
     public Map ToMap() => Shared?.Reference() ?? new()
     {
         ["name"] = Name,
-        ["in"] = Place,
+        ["in"] = Location,
         ["required"] = IsRequired ? true : null,
         ["allowEmptyValue"] = MayBeEmpty ? true : null,
         ["description"] = Description,

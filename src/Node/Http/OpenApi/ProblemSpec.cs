@@ -25,7 +25,7 @@ internal static class ProblemSpec
             "field",
             Text,
             "The header, the parameter, the column or the part (key, body, path, method; then[3].key in a transaction) that is wrong."),
-        Required("leader", TypeSchema.Of(AnswerJson.Default.LeaderBody).OrNull()),
+        Required("leader", TypeSchema.Of(ResponseJson.Default.LeaderBody).OrNull()),
         Required("revision", Long),
         Optional("oldestRevision", Long),
         Optional(

@@ -98,13 +98,13 @@ internal sealed class Schema
     public Schema Matching(string pattern) => With("pattern", pattern);
 
     /// <summary>Bounds a number, or the length of a text, an array or an object.</summary>
-    public Schema AtLeast(int least) => With(Bound("min"), least);
+    public Schema AtLeast(int min) => With(Bound("min"), min);
 
     /// <inheritdoc cref="AtLeast"/>
-    public Schema AtMost(int most) => With(Bound("max"), most);
+    public Schema AtMost(int max) => With(Bound("max"), max);
 
     /// <inheritdoc cref="AtLeast"/>
-    public Schema Between(int least, int most) => AtLeast(least).AtMost(most);
+    public Schema Between(int min, int max) => AtLeast(min).AtMost(max);
 
     /// <summary>Allows no other members than its own.</summary>
     public Schema Closed() => With("additionalProperties", false);

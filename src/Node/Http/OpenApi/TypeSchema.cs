@@ -42,34 +42,34 @@ internal static class TypeSchema
 
     private static Schema OfRecord(JsonTypeInfo type)
     {
-        var stated = Find<DescribedAttribute>(type.Type);
-        var schema = ObjectOf([.. type.Properties.Where(member => member.Get is not null).Select(FieldOf)]).Described(stated?.Text);
-        return stated?.Name is { } name ? Named(name, schema) : schema;
+        var described = Find<DescribedAttribute>(type.Type);
+        var schema = ObjectOf([.. type.Properties.Where(member => member.Get is not null).Select(FieldOf)]).Described(described?.Text);
+        return described?.Name is { } name ? Named(name, schema) : schema;
     }
 
     private static Field FieldOf(JsonPropertyInfo member)
     {
-        var stated = Find<DescribedAttribute>(member.AssociatedParameter?.AttributeProvider) ?? Find<DescribedAttribute>(member.AttributeProvider);
+        var described = Find<DescribedAttribute>(member.AssociatedParameter?.AttributeProvider) ?? Find<DescribedAttribute>(member.AttributeProvider);
         var plain = Of(member.Options.GetTypeInfo(member.PropertyType));
-        var schema = stated switch
+        var schema = described switch
         {
             { Words: { } words } => WordsOf(words),
             { Values: { } values } => Words(values),
             { IsUrl: true } => Url,
             { IsDuration: true } => Period,
             { IsTimestamp: true } => Timestamp,
-            { HexDigits: > 0 } => Hex(stated.HexDigits),
-            { Least: >= 0 } => plain.AtLeast(stated.Least),
+            { HexDigits: > 0 } => Hex(described.HexDigits),
+            { Minimum: >= 0 } => plain.AtLeast(described.Minimum),
             _ => plain,
         };
         return (Find<JsonIgnoreAttribute>(member.AttributeProvider)?.Condition ?? member.Options.DefaultIgnoreCondition, member.IsGetNullable) switch
         {
-            (JsonIgnoreCondition.WhenWritingNull, true) or (JsonIgnoreCondition.WhenWritingDefault, _) => Optional(member.Name, schema, stated?.Text),
-            (_, true) => Required(member.Name, schema.OrNull(), stated?.Text),
-            _ => Required(member.Name, schema, stated?.Text),
+            (JsonIgnoreCondition.WhenWritingNull, true) or (JsonIgnoreCondition.WhenWritingDefault, _) => Optional(member.Name, schema, described?.Text),
+            (_, true) => Required(member.Name, schema.OrNull(), described?.Text),
+            _ => Required(member.Name, schema, described?.Text),
         };
     }
 
-    private static T? Find<T>(ICustomAttributeProvider? place)
-        where T : Attribute => (T?)place?.GetCustomAttributes(typeof(T), inherit: false).SingleOrDefault();
+    private static T? Find<T>(ICustomAttributeProvider? provider)
+        where T : Attribute => (T?)provider?.GetCustomAttributes(typeof(T), inherit: false).SingleOrDefault();
 }

@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Http;
 internal static class FenceList
 {
     /// <summary>The maximum length of a lock's name, in bytes of UTF-8. It is that of a key.</summary>
-    private const int LongestName = FieldLimits.MaximumKeyLength;
+    private const int MaxNameLength = FieldLimits.MaximumKeyLength;
 
     /// <summary>Reads a list.</summary>
     /// <param name="field">The name of the header or parameter, for errors.</param>
@@ -42,7 +42,7 @@ internal static class FenceList
         var end = text.LastIndexOf(';');
         if (end <= 0
             || Numbers.Read(text[(end + 1)..], 1, long.MaxValue) is not { } number
-            || PercentEncoding.Decode(text.AsSpan(0, end)) is not { Length: <= LongestName } name
+            || PercentEncoding.Decode(text.AsSpan(0, end)) is not { Length: <= MaxNameLength } name
             || !System.Text.Unicode.Utf8.IsValid(name))
         {
             return null;

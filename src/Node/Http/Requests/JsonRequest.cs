@@ -26,48 +26,48 @@ internal sealed record JsonRequest(byte[] Body, JsonDocument Document) : IDispos
 
     /// <summary>Reads a request's body.</summary>
     /// <param name="call">The request.</param>
-    /// <param name="most">The maximum length, in bytes.</param>
+    /// <param name="max">The maximum length, in bytes.</param>
     /// <param name="types">The accepted media types.</param>
-    /// <param name="mustState">Whether the request must specify a media type.</param>
+    /// <param name="requiresType">Whether the request must specify a media type.</param>
     public static async ValueTask<(Problem? Problem, JsonRequest? Request)> ReadAsync(
-        Call call, int most, string[] types, bool mustState = false)
+        Call call, int max, string[] types, bool requiresType = false)
     {
-        if (CheckType(call.Request, types, mustState) is { } wrong)
+        if (CheckType(call.Request, types, requiresType) is { } error)
         {
-            return (wrong, null);
+            return (error, null);
         }
 
-        var (problem, body) = await RequestBody.ReadJsonAsync(call, most);
+        var (problem, body) = await RequestBody.ReadJsonAsync(call, max);
         if (problem is not null)
         {
             return (problem, null);
         }
 
         return StrictJson.Check(body) is { } fault
-            ? (Refusals.OfInput(fault), null)
+            ? (Rejections.OfInput(fault), null)
             : (null, new JsonRequest(body, JsonDocument.Parse(body, StrictJson.Options)));
     }
 
     /// <inheritdoc/>
     public void Dispose() => Document.Dispose();
 
-    private static Problem? CheckType(HttpRequest request, string[] types, bool mustState)
+    private static Problem? CheckType(HttpRequest request, string[] types, bool requiresType)
     {
-        var stated = request.ContentType;
-        var isTaken = string.IsNullOrEmpty(stated) && !mustState;
-        if (MediaTypeHeaderValue.TryParse(stated, out var type))
+        var contentType = request.ContentType;
+        var isAccepted = string.IsNullOrEmpty(contentType) && !requiresType;
+        if (MediaTypeHeaderValue.TryParse(contentType, out var type))
         {
             var charset = HeaderUtilities.RemoveQuotes(type.Charset).ToString();
-            isTaken = types.Contains(type.MediaType.Value, StringComparer.OrdinalIgnoreCase)
+            isAccepted = types.Contains(type.MediaType.Value, StringComparer.OrdinalIgnoreCase)
                 && (charset.Length == 0 || _charsets.Contains(charset, StringComparer.OrdinalIgnoreCase));
-            if (isTaken && charset.Length > 0 && !charset.Equals(_charsets[0], StringComparison.OrdinalIgnoreCase))
+            if (isAccepted && charset.Length > 0 && !charset.Equals(_charsets[0], StringComparison.OrdinalIgnoreCase))
             {
                 // From here on it is UTF-8, for the leader as well.
                 request.ContentType = type.MediaType.Value;
             }
         }
 
-        return isTaken
+        return isAccepted
             ? null
             : new Problem(ProblemCode.UnsupportedMediaType, $"the body must be {types[0]}; nothing was done", "Content-Type");
     }

@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Http;
 
 /// <summary>
 /// The decoded parameters of a query. A handler consumes each one that it knows with a <c>Take</c> method, and then
-/// calls <see cref="RefuseRest"/> to reject the others. Except for lists, a parameter may occur only once.
+/// calls <see cref="RejectUnknown"/> to reject the others. Except for lists, a parameter may occur only once.
 /// </summary>
 internal struct QueryParameters
 {
@@ -14,7 +14,7 @@ internal struct QueryParameters
     private static readonly FrozenSet<string> _lists = FrozenSet.Create("where", "fence", "guard", "exclude");
 
     /// <summary>Parameters that are keys or prefixes, and so may be any bytes.</summary>
-    private static readonly FrozenSet<string> _ofKeys = FrozenSet.Create("prefix", "start", "end");
+    private static readonly FrozenSet<string> _keyParameters = FrozenSet.Create("prefix", "start", "end");
 
     private List<Parameter>? _parameters;
 
@@ -40,16 +40,16 @@ internal struct QueryParameters
                 continue;
             }
 
-            var assigned = pair.IndexOf('=');
-            var name = PercentEncoding.DecodeQuery(assigned < 0 ? pair : pair[..assigned]);
+            var equalsAt = pair.IndexOf('=');
+            var name = PercentEncoding.DecodeQuery(equalsAt < 0 ? pair : pair[..equalsAt]);
             if (name is null)
             {
                 return Problem.Malformed("query", "a parameter's name is malformed: percent-encoded UTF-8 is expected");
             }
 
-            var text = assigned < 0 ? "" : pair[(assigned + 1)..];
+            var text = equalsAt < 0 ? "" : pair[(equalsAt + 1)..];
             var value = PercentEncoding.DecodeQuery(text);
-            var bytes = value is null && _ofKeys.Contains(name) ? PercentEncoding.DecodeQueryBytes(text) : null;
+            var bytes = value is null && _keyParameters.Contains(name) ? PercentEncoding.DecodeQueryBytes(text) : null;
             if (value is null && bytes is null)
             {
                 return Problem.Malformed(name, $"the value of {name} is malformed: percent-encoded UTF-8 is expected");
@@ -118,12 +118,12 @@ internal struct QueryParameters
     }
 
     /// <summary>The parameters that are not consumed yet, in order.</summary>
-    public readonly (string Name, string Value)[] Rest() =>
+    public readonly (string Name, string Value)[] Remaining() =>
         _parameters is null ? [] : [.. _parameters.Select(parameter => (parameter.Name, parameter.Value))];
 
     /// <summary>Consumes a Boolean parameter: <c>name</c>, <c>name=true</c> or <c>name=false</c>.</summary>
     /// <returns>The error; null if it is valid.</returns>
-    public readonly Problem? TakeSwitch(string name, out bool on)
+    public readonly Problem? TakeFlag(string name, out bool on)
     {
         on = false;
         if (Take(name) is not { } value)
@@ -162,7 +162,7 @@ internal struct QueryParameters
 
     /// <summary>Rejects any parameter that was not consumed.</summary>
     /// <param name="known">The names that the handler knows, for a hint.</param>
-    public readonly Problem? RefuseRest(params ReadOnlySpan<string> known)
+    public readonly Problem? RejectUnknown(params ReadOnlySpan<string> known)
     {
         if (_parameters is not { Count: > 0 })
         {

@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Http;
 internal static class RequestBody
 {
     /// <summary>The maximum length of a body that holds more than one value, in bytes.</summary>
-    public const int Longest = 4 << 20;
+    public const int MaxLength = 4 << 20;
 
     /// <summary>Receives a complete body of at most the length of a value.</summary>
     public static ValueTask<(Problem? Problem, ReadOnlySequence<byte> Body)> ReadAsync(Call call) =>
@@ -20,7 +20,7 @@ internal static class RequestBody
     /// Receives the complete body. It stays in the server's buffers: the caller copies it once, and then advances the
     /// request's reader to its end.
     /// </summary>
-    public static async ValueTask<(Problem? Problem, ReadOnlySequence<byte> Body)> ReadAsync(Call call, int most)
+    public static async ValueTask<(Problem? Problem, ReadOnlySequence<byte> Body)> ReadAsync(Call call, int max)
     {
         if (call.Request.Headers.ContentEncoding is { Count: > 0 } encoding && encoding != "identity")
         {
@@ -30,27 +30,27 @@ internal static class RequestBody
                 "Content-Encoding"), default);
         }
 
-        if (call.Request.ContentLength > most)
+        if (call.Request.ContentLength > max)
         {
-            return (TooLarge(call, most), default);
+            return (TooLarge(call, max), default);
         }
 
-        var (receipt, body) = await call.Api.Bodies.ReceiveAsync(call.Http, call.BudgetOwner, most, call.Aborted);
+        var (receipt, body) = await call.Api.Bodies.ReceiveAsync(call.Http, call.BudgetOwner, max, call.Aborted);
         return (receipt switch
         {
-            Receipt.TooLong => TooLarge(call, most),
-            Receipt.NoRoom => NoRoom(),
-            Receipt.Stalled => Stalled(call.Api.Bodies.LongestStall),
+            ReceiveStatus.TooLong => TooLarge(call, max),
+            ReceiveStatus.NoRoom => OutOfMemory(),
+            ReceiveStatus.Stalled => Stalled(call.Api.Bodies.MaxStall),
             _ => null,
         }, body);
     }
 
     /// <summary>Reads a JSON body in any encoding that an editor or a shell may use, and returns it as UTF-8.</summary>
     /// <param name="call">The request.</param>
-    /// <param name="most">The maximum length, in bytes.</param>
-    public static async ValueTask<(Problem? Problem, byte[] Body)> ReadJsonAsync(Call call, int most)
+    /// <param name="max">The maximum length, in bytes.</param>
+    public static async ValueTask<(Problem? Problem, byte[] Body)> ReadJsonAsync(Call call, int max)
     {
-        var (problem, read) = await ReadAsync(call, most);
+        var (problem, read) = await ReadAsync(call, max);
         if (problem is not null)
         {
             return (problem, []);
@@ -60,19 +60,19 @@ internal static class RequestBody
         call.Request.BodyReader.AdvanceTo(read.End);
         var text = TextFile.Utf8(body);
         body = text.Length == body.Length ? body : text.ToArray();
-        return call.Api.Bodies.TryReserveToParse(call.Http, call.BudgetOwner, body) ? (null, body) : (NoRoom(), []);
+        return call.Api.Bodies.TryReserveToParse(call.Http, call.BudgetOwner, body) ? (null, body) : (OutOfMemory(), []);
     }
 
     /// <summary>
     /// Reserves memory for a table's defaults as part of the body, because they are added to even a short write.
     /// </summary>
     /// <returns>The error if the budget has no memory; otherwise null.</returns>
-    public static Problem? TakeRoomForDefaults(Call call, Table table) =>
-        call.Api.Bodies.TryReserveBeside(call.Http, call.BudgetOwner, table.Definition.BytesOfDefaults)
+    public static Problem? ReserveForDefaults(Call call, Table table) =>
+        call.Api.Bodies.TryReserveExtra(call.Http, call.BudgetOwner, table.Definition.BytesOfDefaults)
             ? null
-            : NoRoom();
+            : OutOfMemory();
 
-    private static Problem NoRoom() =>
+    private static Problem OutOfMemory() =>
         new(ProblemCode.Overloaded,
             "the bodies of open requests take all the memory that the node has for them, or for this caller; "
             + "nothing was done")
@@ -86,8 +86,8 @@ internal static class RequestBody
             Retryable = true,
         };
 
-    private static Problem TooLarge(Call call, int most) => new(
+    private static Problem TooLarge(Call call, int max) => new(
         ProblemCode.TooLarge,
-        $"the body has more than {most} bytes{(most == call.Api.Options.MaxValue ? " (--max-value)" : "")}",
+        $"the body has more than {max} bytes{(max == call.Api.Options.MaxValue ? " (--max-value)" : "")}",
         "body");
 }

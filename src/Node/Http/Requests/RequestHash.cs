@@ -24,7 +24,7 @@ internal static class RequestHash
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         Append(hash, call.Method);
         Append(hash, PercentEncoding.Decode(call.Target.Path) ?? Encoding.UTF8.GetBytes(call.Target.Path));
-        foreach (var (name, value) in call.Stated)
+        foreach (var (name, value) in call.HashedParameters)
         {
             Append(hash, name);
             Append(hash, value);

@@ -98,7 +98,7 @@ internal static class RequestOptionNames
     /// <summary>The query parameter that is equivalent to a header.</summary>
     public static string ParameterOf(string header)
     {
-        var own = header.StartsWith(HeaderNames.Prefix, StringComparison.Ordinal);
-        return (own ? header[HeaderNames.Prefix.Length..] : header).ToLowerInvariant();
+        var hasPrefix = header.StartsWith(HeaderNames.Prefix, StringComparison.Ordinal);
+        return (hasPrefix ? header[HeaderNames.Prefix.Length..] : header).ToLowerInvariant();
     }
 }

@@ -12,13 +12,13 @@ namespace RaftCluster.Node.Http;
 /// </summary>
 internal sealed class RequestOptions : CallerOptions
 {
-    private const int MostFences = 16;
+    private const int MaxFences = 16;
 
     /// <summary>The maximum timeout of a request.</summary>
-    public static readonly TimeSpan LongestWait = TimeSpan.FromHours(1);
+    public static readonly TimeSpan MaxWait = TimeSpan.FromHours(1);
 
     private readonly SessionHistory _history;
-    private uint _stated;
+    private uint _specified;
 
     private RequestOptions(SessionHistory history, TimeSpan wait) 
 {
@@ -34,9 +34,9 @@ Wait = wait;
     /// </summary>
     public TimeSpan? WaitParameter { get; private set; }
 
-    public override bool StatesConsistency => (_stated & (1u << (int)RequestOption.Consistency)) != 0;
+    public override bool SpecifiesConsistency => (_specified & (1u << (int)RequestOption.Consistency)) != 0;
 
-    public override bool StatesDurability => (_stated & (1u << (int)RequestOption.Durability)) != 0;
+    public override bool SpecifiesDurability => (_specified & (1u << (int)RequestOption.Durability)) != 0;
 
     /// <summary>Parses the headers, and consumes the query parameters that are equivalent to headers.</summary>
     /// <param name="headers">The request's headers.</param>
@@ -52,9 +52,9 @@ Wait = wait;
         options = new RequestOptions(history, wait);
         foreach (var (name, values) in headers)
         {
-            if (RequestOptionNames.Headers.TryGetValue(name, out var term))
+            if (RequestOptionNames.Headers.TryGetValue(name, out var option))
             {
-                if (options.SetHeader(term, name, values) is { } problem)
+                if (options.SetHeader(option, name, values) is { } problem)
                 {
                     return problem;
                 }
@@ -68,29 +68,29 @@ Wait = wait;
         }
 
         // Most requests have no parameters, and so need not allocate the delegate.
-        return (query.IsEmpty ? null : query.TakeEach(options.SetParameter)) ?? options.CheckTogether();
+        return (query.IsEmpty ? null : query.TakeEach(options.SetParameter)) ?? options.CheckCombination();
     }
 
-    private Problem? SetHeader(RequestOption term, string name, StringValues values)
+    private Problem? SetHeader(RequestOption option, string name, StringValues values)
     {
-        _stated |= 1u << (int)term;
+        _specified |= 1u << (int)option;
         if (values.Count == 1)
         {
-            return Set(term, name, values[0]!);
+            return Set(option, name, values[0]!);
         }
 
-        return term switch
+        return option switch
         {
             RequestOption.OfAnswers => null,
             RequestOption.IfMatch or RequestOption.IfNoneMatch or RequestOption.Fence =>
-                Set(term, name, string.Join(',', values.ToArray())),
+                Set(option, name, string.Join(',', values.ToArray())),
             _ => Problem.Malformed(name, $"{name} is specified twice"),
         };
     }
 
     private (bool Known, Problem? Problem) SetParameter(string name, string value)
     {
-        if (!RequestOptionNames.Parameters.TryGetValue(name, out var parameter) || IsLocksOwn(parameter.Term, value))
+        if (!RequestOptionNames.Parameters.TryGetValue(name, out var parameter) || IsLockParameter(parameter.Term, value))
         {
             return (false, null);
         }
@@ -100,7 +100,7 @@ Wait = wait;
             WaitParameter = wait;
         }
 
-        if ((_stated & (1u << (int)parameter.Term)) == 0)
+        if ((_specified & (1u << (int)parameter.Term)) == 0)
         {
             return (true, Set(parameter.Term, name, value));
         }
@@ -114,20 +114,20 @@ Wait = wait;
     /// <summary>
     /// Whether this is the parameter <c>fence=N</c> of a request about a lock, rather than the option <c>name;N</c>.
     /// </summary>
-    private static bool IsLocksOwn(RequestOption term, string value) =>
-        term == RequestOption.Fence && value.Length > 0 && !value.AsSpan().ContainsAnyExceptInRange('0', '9');
+    private static bool IsLockParameter(RequestOption option, string value) =>
+        option == RequestOption.Fence && value.Length > 0 && !value.AsSpan().ContainsAnyExceptInRange('0', '9');
 
-    private Problem? Set(RequestOption term, string name, string value)
+    private Problem? Set(RequestOption option, string name, string value)
     {
-        switch (term)
+        switch (option)
         {
             case RequestOption.Consistency:
-                _stated |= 1u << (int)term;
+                _specified |= 1u << (int)option;
                 return SetConsistency(name, value);
             case RequestOption.Session:
                 return SetSession(name, value);
             case RequestOption.MaxStaleness:
-                _stated |= 1u << (int)term;
+                _specified |= 1u << (int)option;
                 return SetTime(name, value, time => MaxStaleness = time);
             case RequestOption.Wait:
                 return SetTime(name, value, time => Wait = time);
@@ -137,7 +137,7 @@ Wait = wait;
             case RequestOption.Fallback:
                 return NoneOf(name, value, "leader, fail");
             case RequestOption.Durability:
-                _stated |= 1u << (int)term;
+                _specified |= 1u << (int)option;
                 return SetDurability(name, value);
             case RequestOption.Forward when value == "never":
                 NeverForward = true;
@@ -145,13 +145,13 @@ Wait = wait;
             case RequestOption.Forward:
                 return NoneOf(name, value, "never");
             case RequestOption.IfMatch or RequestOption.IfNoneMatch:
-                return SetTags(term, name, value);
+                return SetTags(option, name, value);
             case RequestOption.Fence:
                 return AddFences(name, value);
             case RequestOption.IdempotencyKey:
                 return SetIdempotencyKey(name, value);
             case RequestOption.W or RequestOption.R or RequestOption.Sloppy or RequestOption.Resolve:
-                return Leaderless.CopyParameters.Set(Copies ??= new CopyOptions(name), term, name, value);
+                return Leaderless.ReplicaParameters.Set(Copies ??= new ReplicaOptions(name), option, name, value);
             case RequestOption.Site when value is "home" or "here":
                 Site = value == "home" ? SiteChoice.Home : SiteChoice.Here;
                 return null;
@@ -223,14 +223,14 @@ Wait = wait;
         return null;
     }
 
-    private Problem? SetTags(RequestOption term, string name, string value)
+    private Problem? SetTags(RequestOption option, string name, string value)
     {
         if (!EntityTags.TryParse(value, out var tags))
         {
             return Problem.Malformed(name, $"{name} is malformed: {EntityTags.Form} is expected");
         }
 
-        if (term == RequestOption.IfMatch)
+        if (option == RequestOption.IfMatch)
         {
             IfMatch = tags;
         }
@@ -246,39 +246,39 @@ Wait = wait;
     {
         var problem = FenceList.Read(name, value, out var fences);
         Fences = Fences.AddRange(fences);
-        return problem ?? (Fences.Length <= MostFences ? null : Problem.Malformed(name, $"{name} names more than {MostFences} locks"));
+        return problem ?? (Fences.Length <= MaxFences ? null : Problem.Malformed(name, $"{name} names more than {MaxFences} locks"));
     }
 
     private Problem? SetIdempotencyKey(string name, string value)
     {
         IdempotencyKey = value;
-        return CheckIdempotencyKey(value) is { } wrong ? Problem.Malformed(name, $"{name} {wrong}") : null;
+        return CheckIdempotencyKey(value) is { } error ? Problem.Malformed(name, $"{name} {error}") : null;
     }
 
     private static Problem? SetTime(string name, string value, Action<TimeSpan> set)
     {
         if (!Duration.TryParse(value, out var time))
         {
-            return Problem.Malformed(name, $"{name} is no time: {Duration.Form}");
+            return Problem.Malformed(name, $"{name} is no time: {Duration.Syntax}");
         }
 
-        if (time > LongestWait)
+        if (time > MaxWait)
         {
-            return Problem.Malformed(name, $"{name} is longer than {Duration.Format(LongestWait)}");
+            return Problem.Malformed(name, $"{name} is longer than {Duration.Format(MaxWait)}");
         }
 
         set(time);
         return null;
     }
 
-    private Problem? CheckTogether()
+    private Problem? CheckCombination()
     {
         if (IfMatch is not null && IfNoneMatch is not null)
         {
             return Problem.Malformed(HeaderNames.IfNoneMatch, "If-Match and If-None-Match are both specified: one condition at a time");
         }
 
-        var bounded = (_stated & (1u << (int)RequestOption.MaxStaleness)) != 0;
+        var bounded = (_specified & (1u << (int)RequestOption.MaxStaleness)) != 0;
         return (Consistency, bounded) switch
         {
             (ReadConsistency.Bounded, false) =>

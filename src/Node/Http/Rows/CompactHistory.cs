@@ -17,11 +17,11 @@ internal static class CompactHistory
     private const string Force = HistoryCompaction.Force;
 
     /// <summary>Handles the request.</summary>
-    public static async ValueTask AnswerAsync(Call call)
+    public static async ValueTask RespondAsync(Call call)
     {
-        if ((call.Query.RefuseRest() ?? Refuse(call.Options)) is { } wrong)
+        if ((call.Query.RejectUnknown() ?? CheckOptions(call.Options)) is { } error)
         {
-            await call.RefuseAsync(wrong);
+            await call.RejectAsync(error);
             return;
         }
 
@@ -34,7 +34,7 @@ internal static class CompactHistory
 var isForced = false;
             problem ??= Read(request!.Json, out revision, out age, out raises, out isForced);
             await (problem is not null
-                ? call.RefuseAsync(problem)
+                ? call.RejectAsync(problem)
                 : WritePath.RunAsync(call, new HistoryCompaction(revision, age, raises, isForced), request!.Body));
         }
     }
@@ -42,15 +42,15 @@ var isForced = false;
     /// <summary>
     /// Responds with the oldest remaining revision, and the subscriptions that held back the compaction.
     /// </summary>
-    public static ValueTask ShowAsync(Call call, Result.Compacted compacted)
+    public static ValueTask WriteResponseAsync(Call call, Result.Compacted compacted)
     {
         call.SetHeaders(StatusCodes.Status200OK, compacted.Revision);
         var heldBy = compacted.HeldBy.Count > 0 ? compacted.HeldBy : null;
-        return AnswerJson.EndAsync(
-            call, new(compacted.Revision, compacted.OldestRevision, heldBy), AnswerJson.Default.CompactedBody);
+        return ResponseJson.EndAsync(
+            call, new(compacted.Revision, compacted.OldestRevision, heldBy), ResponseJson.Default.CompactedBody);
     }
 
-    private static Problem? Refuse(RequestOptions options) => options.Condition is { } header
+    private static Problem? CheckOptions(RequestOptions options) => options.Condition is { } header
         ? Problem.Malformed(header, $"{header} is about one row; history has no entity tag")
         : null;
 
@@ -58,18 +58,18 @@ var isForced = false;
         JsonElement json, out long revision, out TimeSpan? age, out bool raises, out bool isForced)
     {
         var reader = new ObjectReader(json, inTextOrder: true);
-        revision = reader.Whole(Member, 1, long.MaxValue) ?? 0;
+        revision = reader.Integer(Member, 1, long.MaxValue) ?? 0;
         age = reader.Parse<TimeSpan?>(Age, ReadAge, null);
-        raises = reader.Switch(Raise);
-        isForced = reader.Switch(Force);
+        raises = reader.Flag(Raise);
+        isForced = reader.Flag(Force);
         reader.End();
-        return reader.Fault is { } fault ? Refusals.OfInput(fault) : HistoryCompaction.Check(revision, age, raises);
+        return reader.Fault is { } fault ? Rejections.OfInput(fault) : HistoryCompaction.Check(revision, age, raises);
     }
 
     private static Fault? ReadAge(JsonElement json, out TimeSpan? age)
     {
         age = json.ValueKind == JsonValueKind.String && Duration.TryParse(json.GetString(), out var time) ? time : null;
-        return age is null ? new Fault("", $"is a text with a time: {Duration.Form}") : null;
+        return age is null ? new Fault("", $"is a text with a time: {Duration.Syntax}") : null;
     }
 }
 

@@ -8,16 +8,16 @@ internal static class Conditional
 {
     /// <summary>Sets the status and the headers: 304 if the client's tag is current, and otherwise 200.</summary>
     /// <param name="call">The request.</param>
-    /// <param name="held">The revision of the resource's last change.</param>
+    /// <param name="changedAt">The revision of the resource's last change.</param>
     /// <param name="version">How often it was written.</param>
     /// <param name="revision">The revision that the response reports.</param>
     /// <param name="mayBeUnchanged">False if its representation may have changed since that revision.</param>
     /// <returns>Whether it is unchanged, so that no body follows.</returns>
-    public static bool SetHeaders(Call call, long held, long version, long revision, bool mayBeUnchanged = true)
+    public static bool SetHeaders(Call call, long changedAt, long version, long revision, bool mayBeUnchanged = true)
     {
-        var isUnchanged = mayBeUnchanged && call.Options.IfNoneMatch is { } none && !none.IfNoneMatch().Accepts(held);
+        var isUnchanged = mayBeUnchanged && call.Options.IfNoneMatch is { } none && !none.IfNoneMatch().Accepts(changedAt);
         call.SetHeaders(isUnchanged ? StatusCodes.Status304NotModified : StatusCodes.Status200OK, revision);
-        call.Response.Headers.ETag = Call.ETag(held);
+        call.Response.Headers.ETag = Call.ETag(changedAt);
         call.Response.Headers[HeaderNames.Version] = version.ToString(CultureInfo.InvariantCulture);
         return isUnchanged;
     }

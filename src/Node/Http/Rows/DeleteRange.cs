@@ -7,14 +7,14 @@ namespace RaftCluster.Node.Http;
 internal static class DeleteRange
 {
     /// <summary>Handles the request.</summary>
-    public static ValueTask AnswerAsync(Call call)
+    public static ValueTask RespondAsync(Call call)
     {
         var problem = TablePath.ReadForWriting(call, out var table);
         byte[]? prefix = null;
         var all = false;
         problem ??= call.Query.TakeBound("prefix", out prefix, table);
-        problem ??= call.Query.TakeSwitch("all", out all);
-        problem ??= call.Query.RefuseRest("prefix", "all");
+        problem ??= call.Query.TakeFlag("all", out all);
+        problem ??= call.Query.RejectUnknown("prefix", "all");
         problem ??= (prefix, all) switch
         {
             (null or [], false) => Problem.Malformed("prefix", "prefix is empty: to remove every row, say all=true"),
@@ -26,7 +26,7 @@ internal static class DeleteRange
             : null;
         if (problem is not null)
         {
-            return call.RefuseAsync(problem);
+            return call.RejectAsync(problem);
         }
 
         return WritePath.RunAsync(call, new RangeWrite(table, KeyRange.Prefix(prefix)), body: default);

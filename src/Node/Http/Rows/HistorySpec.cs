@@ -30,7 +30,7 @@ internal static class HistorySpec
         Responses =
         [
             new(200, "Older revisions can no longer be read, and are removed in the background.",
-                Body.Json(AnswerJson.Default.CompactedBody), ResponseHeaders.Replayed),
+                Body.Json(ResponseJson.Default.CompactedBody), ResponseHeaders.Replayed),
             CommonSpec.Accepted,
         ],
         Problems = [Conflict],

@@ -15,7 +15,7 @@ internal static class RangeParameters
     /// <summary>
     /// The maximum number of rows on a page. Without a limit there are no pages, and all rows are streamed.
     /// </summary>
-    public const int MostLimit = 100_000;
+    public const int MaxPageSize = 100_000;
 
     /// <summary>The parameters of a request for a range.</summary>
     public static readonly string[] Parameters =
@@ -25,7 +25,7 @@ internal static class RangeParameters
     public static readonly string[] ParametersOfTables = [.. Parameters, "where"];
 
     /// <summary>The maximum number of filters.</summary>
-    public const int MostFilters = 16;
+    public const int MaxFilters = 16;
 
     /// <summary>Reads the query.</summary>
     /// <param name="query">The request's parameters.</param>
@@ -44,14 +44,14 @@ var descending = false;
         PageToken? after = null;
         ImmutableArray<Where> filters = [];
         var problem = ReadRange(in query, table, out var keyRange)
-            ?? query.TakeSwitch("keys", out keys)
-            ?? query.TakeSwitch("count", out count)
+            ?? query.TakeFlag("keys", out keys)
+            ?? query.TakeFlag("count", out count)
             ?? ReadOrder(in query, out descending)
             ?? RowsRead.ReadRevision(in query, out revision)
             ?? ReadLimit(in query, out limit)
             ?? ReadAfter(in query, out after)
             ?? ReadFilters(in query, table, out filters)
-            ?? query.RefuseRest(TableNames.HasObjects(table) ? ParametersOfTables : Parameters);
+            ?? query.RejectUnknown(TableNames.HasObjects(table) ? ParametersOfTables : Parameters);
         if (problem is not null)
         {
             return problem;
@@ -124,8 +124,8 @@ var descending = false;
             return null;
         }
 
-        limit = (int?)Numbers.Read(text, 1, MostLimit);
-        return limit is null ? Problem.Malformed("limit", $"limit is an integer from 1 to {MostLimit}, not '{text}'") : null;
+        limit = (int?)Numbers.Read(text, 1, MaxPageSize);
+        return limit is null ? Problem.Malformed("limit", $"limit is an integer from 1 to {MaxPageSize}, not '{text}'") : null;
     }
 
     private static Problem? ReadAfter(in QueryParameters query, out PageToken? after)
@@ -136,9 +136,9 @@ var descending = false;
             return null;
         }
 
-        var sound = PageToken.TryParse(text, out var token);
+        var isValid = PageToken.TryParse(text, out var token);
         after = token;
-        return sound ? null : Problem.Malformed("after", "after holds no page token: send back the 'next' of a response");
+        return isValid ? null : Problem.Malformed("after", "after holds no page token: send back the 'next' of a response");
     }
 
     private static Problem? ReadFilters(in QueryParameters query, string table, out ImmutableArray<Where> filters)
@@ -161,7 +161,7 @@ var descending = false;
         }
 
         filters = read.DrainToImmutable();
-        return filters.Length <= MostFilters ? null : Problem.Malformed("where", $"where is specified more than {MostFilters} times");
+        return filters.Length <= MaxFilters ? null : Problem.Malformed("where", $"where is specified more than {MaxFilters} times");
     }
 
     private static ulong HashOf(

@@ -14,7 +14,7 @@ internal static class RangeSpec
         InQuery("prefix", Text, "Rows with this key prefix; excludes start and end."),
         InQuery("start", Text, "The first key."),
         InQuery("end", Text, "The first key that is not meant; not before start."),
-        InQuery("limit", Int.Between(1, RangeParameters.MostLimit), "The maximum number of rows in the response; without it every row is streamed."),
+        InQuery("limit", Int.Between(1, RangeParameters.MaxPageSize), "The maximum number of rows in the response; without it every row is streamed."),
         InQuery("after", Text, "The next of the page before. Shows the same revision; good only with the query it came from, limit aside."),
         InQuery("keys", Bool.Default(false), "true: without values and content types."),
         InQuery("count", Bool.Default(false), "true: the number of rows alone; not with limit or after."),
@@ -91,7 +91,7 @@ internal static class RangeSpec
             CommonSpec.TableName,
             InQuery(
                 "where",
-                ArrayOf(Text.Examples("age:gt:30")).AtMost(RangeParameters.MostFilters),
+                ArrayOf(Text.Examples("age:gt:30")).AtMost(RangeParameters.MaxFilters),
                 "A filter on a column, column:op:value, op being eq, ne, lt, le, gt or ge; may be repeated, "
                 + "and all must hold. The column decides what the value is: text for strings, JSON for others; null is null "
                 + "and text in double quotes is a string everywhere; where any type may stand, what is not JSON is text."),

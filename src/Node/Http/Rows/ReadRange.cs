@@ -6,10 +6,10 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Http;
 
 /// <summary><c>GET</c> of a table's rows: streams the rows of a range, or counts them.</summary>
-internal sealed class ReadRange(RangeQuery asked) : RowsRead
+internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
 {
     /// <summary>Handles the request.</summary>
-    public static ValueTask AnswerAsync(Call call)
+    public static ValueTask RespondAsync(Call call)
     {
         var problem = TablePath.Read(call, out var table);
         RangeQuery query = new();
@@ -18,7 +18,7 @@ internal sealed class ReadRange(RangeQuery asked) : RowsRead
             ? Problem.Malformed(header, $"{header} is about one row; a range has no entity tag")
             : null;
         return problem is not null
-            ? call.RefuseAsync(problem)
+            ? call.RejectAsync(problem)
             : ReadPath.RunAsync(call, new ReadRange(query)
             {
                 Revision = query.After?.Revision ?? query.Revision,
@@ -28,31 +28,31 @@ internal sealed class ReadRange(RangeQuery asked) : RowsRead
 
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
-        RequestAccess.OfRead(request, asked.Table, asked.Range);
+        RequestAccess.CheckRead(request, rangeQuery.Table, rangeQuery.Range);
 
     /// <inheritdoc/>
-    public override ValueTask ShowAsync(Call call, IRowReader view)
+    public override ValueTask WriteResponseAsync(Call call, IRowReader view)
     {
-        if (RequestRouter.Leaderless(call.Api, asked.Table) is { } made)
+        if (RequestRouter.Leaderless(call.Api, rangeQuery.Table) is { } leaderless)
         {
             // The table was created without a leader while this request was on its way.
             view.Dispose();
-            return CopyOptions.OfRead(call, made, n: null, out var options) is { } wrong
-                ? call.RefuseAsync(wrong)
-                : CopyScan.RunAsync(call, made, asked, options);
+            return ReplicaOptions.OfRead(call, leaderless, n: null, out var options) is { } error
+                ? call.RejectAsync(error)
+                : ReplicaScan.RunAsync(call, leaderless, rangeQuery, options);
         }
 
-        var scan = new RangeScan(asked, this);
-        if (scan.Begin(call, view) is { } refused)
+        var scan = new RangeScan(rangeQuery, this);
+        if (scan.Begin(call, view) is { } rejected)
         {
             view.Dispose();
-            return call.RefuseAsync(refused);
+            return call.RejectAsync(rejected);
         }
 
-        var revision = In(view);
+        var revision = RevisionIn(view);
         call.SetHeaders(StatusCodes.Status200OK, view.Position.Revision);
         call.Response.Headers.XContentTypeOptions = "nosniff";
-        if (asked.CountOnly)
+        if (rangeQuery.CountOnly)
         {
             return CountAsync(call, scan, view, revision);
         }
@@ -77,7 +77,7 @@ internal sealed class ReadRange(RangeQuery asked) : RowsRead
     private async ValueTask StreamAsync(Call call, RangeScan scan, IRowReader view, long revision, bool lines)
     {
         var pace = call.BeginRead();
-        if (lines && asked.Limit is { } limit)
+        if (lines && rangeQuery.Limit is { } limit)
         {
             string? next = null;
             try
@@ -96,15 +96,15 @@ internal sealed class ReadRange(RangeQuery asked) : RowsRead
             }
         }
 
-        if (!asked.KeysOnly && call.RefuseWithoutRoom(long.MaxValue) is { } overloaded)
+        if (!rangeQuery.KeysOnly && call.RejectIfOverBudget(long.MaxValue) is { } overloaded)
         {
             view.Dispose();
-            await call.RefuseAsync(overloaded);
+            await call.RejectAsync(overloaded);
             return;
         }
 
         using var share = new ResponseSlice(call.Api.Budgets.Responses, call.BudgetOwner);
-        using var rows = new RangeWriter(call.Response.BodyWriter, lines, asked.KeysOnly, scan.Form, share);
+        using var rows = new RangeWriter(call.Response.BodyWriter, lines, rangeQuery.KeysOnly, scan.Form, share);
         rows.Begin(revision);
         var slice = scan.First;
         while (true)
@@ -113,7 +113,7 @@ internal sealed class ReadRange(RangeQuery asked) : RowsRead
             {
                 if (pace.IsLong || pace.IsLate)
                 {
-                    await pace.GoOnAsync(call.Aborted);
+                    await pace.YieldAsync(call.Aborted);
                 }
 
                 slice = await scan.WriteSliceAsync(call, pace, rows, view, revision, slice);
@@ -121,7 +121,7 @@ internal sealed class ReadRange(RangeQuery asked) : RowsRead
 
             if (rows.Leases is { } leases)
             {
-                rows.Release(await ReadLeases.TimesAsync(call, leases, revision));
+                rows.WritePending(await ReadLeases.TimesAsync(call, leases, revision));
             }
 
             rows.Flush();
@@ -130,7 +130,7 @@ internal sealed class ReadRange(RangeQuery asked) : RowsRead
                 break;
             }
 
-            if (!await SlicedAnswer.SendAsync(call, share))
+            if (!await SlicedResponse.SendAsync(call, share))
             {
                 return;
             }
@@ -146,8 +146,8 @@ internal sealed class ReadRange(RangeQuery asked) : RowsRead
             view = newer;
         }
 
-        rows.End(slice.HasMore ? new PageToken(revision, asked.Hash, slice.LastKey).ToString() : null);
+        rows.End(slice.HasMore ? new PageToken(revision, rangeQuery.Hash, slice.LastKey).ToString() : null);
         await pace.EndAsync();
-        await SlicedAnswer.EndAsync(call, share);
+        await SlicedResponse.EndAsync(call, share);
     }
 }

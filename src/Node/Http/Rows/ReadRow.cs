@@ -13,16 +13,16 @@ namespace RaftCluster.Node.Http;
 internal sealed class ReadRow(string table, byte[] key) : RowsRead
 {
     /// <summary>Handles the request.</summary>
-    public static ValueTask AnswerAsync(Call call)
+    public static ValueTask RespondAsync(Call call)
     {
         var problem = TablePath.Read(call, out var table);
         byte[] key = [];
         long? revision = null;
         problem ??= Routes.ReadKey(call, out key);
         problem ??= ReadRevision(in call.Query, out revision);
-        problem ??= call.Query.RefuseRest("rev");
+        problem ??= call.Query.RejectUnknown("rev");
         return problem is not null
-            ? call.RefuseAsync(problem)
+            ? call.RejectAsync(problem)
             : ReadPath.RunAsync(call, new ReadRow(table, key) { Revision = revision });
     }
 
@@ -30,43 +30,43 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         RequestAccess.HidesPasswords(request, table)
             ? null
-            : RequestAccess.OfKeys(request, TouchedKeys.Row(table, key, writes: false));
+            : RequestAccess.CheckKeys(request, TouchedKeys.Row(table, key, writes: false));
 
     /// <inheritdoc/>
-    public override ValueTask ShowAsync(Call call, IRowReader view)
+    public override ValueTask WriteResponseAsync(Call call, IRowReader view)
     {
         using (view)
         {
             var (problem, found, row, conflicts) = FoundRow.Read(call, this, view, table, key);
             if (problem is not null)
             {
-                var refusal = call.RefuseAsync(problem);
+                var rejection = call.RejectAsync(problem);
                 SetConflicts(call, row is null ? conflicts : 0);
-                return refusal;
+                return rejection;
             }
 
             if (row is null)
             {
-                return Leaderless.CopiedRow.GetAsync(call, found!);
+                return Leaderless.LeaderlessRowEndpoint.GetAsync(call, found!);
             }
 
-            if (call.RefuseLongAnswer(row.Value.Length) is { } overloaded)
+            if (call.ReserveResponseOrReject(row.Value.Length) is { } overloaded)
             {
-                return call.RefuseAsync(overloaded);
+                return call.RejectAsync(overloaded);
             }
 
             SetConflicts(call, conflicts);
             if (row.Lease > 0)
             {
-                return ShowLeasedAsync(call, row, found!, view.Position.Revision);
+                return WriteLeasedAsync(call, row, found!, view.Position.Revision);
             }
 
-            Show(call, row, found!, view.Position.Revision);
+            WriteResponse(call, row, found!, view.Position.Revision);
             return default;
         }
     }
 
-    private static async ValueTask ShowLeasedAsync(Call call, Row row, Table table, long revision)
+    private static async ValueTask WriteLeasedAsync(Call call, Row row, Table table, long revision)
     {
         var times = await ReadLeases.TimesAsync(call, [row.Lease], row.Revision);
         call.Response.Headers[HeaderNames.Lease] = row.Lease.ToString(CultureInfo.InvariantCulture);
@@ -75,7 +75,7 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
             call.Response.Headers[HeaderNames.Ttl] = left.ToString(CultureInfo.InvariantCulture);
         }
 
-        Show(call, row, table, revision);
+        WriteResponse(call, row, table, revision);
     }
 
     private static void SetConflicts(Call call, int count)
@@ -86,7 +86,7 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
         }
     }
 
-    private static void Show(Call call, Row row, Table table, long revision)
+    private static void WriteResponse(Call call, Row row, Table table, long revision)
     {
         // Rows are formatted by their table's newest definition, so a client's copy from before that may differ.
         var isUnchanged = Conditional.SetHeaders(call, row.Revision, row.Version, revision, mayBeUnchanged: table.IsOpaque || table.Revision <= row.Revision);

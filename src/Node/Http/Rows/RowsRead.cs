@@ -9,10 +9,10 @@ namespace RaftCluster.Node.Http;
 internal abstract class RowsRead : GatedRead
 {
     /// <inheritdoc/>
-    public sealed override ValueTask AnswerAsync(RequestContext request, IRowReader view) => ShowAsync((Call)request, view);
+    public sealed override ValueTask RespondAsync(RequestContext request, IRowReader view) => WriteResponseAsync((Call)request, view);
 
     /// <summary>Writes the response from a view that was taken after the gate opened, and disposes the view.</summary>
-    public abstract ValueTask ShowAsync(Call call, IRowReader view);
+    public abstract ValueTask WriteResponseAsync(Call call, IRowReader view);
 
     /// <summary>Reads the parameter <c>rev</c>.</summary>
     public static Problem? ReadRevision(in QueryParameters query, out long? revision)

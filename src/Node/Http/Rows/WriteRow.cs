@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Http;
 /// <summary><c>PUT</c>, <c>PATCH</c>, <c>DELETE</c> of one row, and <c>POST</c> of a new one.</summary>
 internal static class WriteRow
 {
-    private static readonly string[] _ofLeases = ["ttl", "lease"];
+    private static readonly string[] _leaseParameters = ["ttl", "lease"];
 
     /// <summary>Writes a row: the body is its value.</summary>
     public static ValueTask PutAsync(Call call)
@@ -18,11 +18,11 @@ internal static class WriteRow
         LeaseChoice lease = default;
         var isImport = false;
         problem ??= Routes.ReadKey(call, out key)
-            ?? call.Query.TakeSwitch("import", out isImport)
+            ?? call.Query.TakeFlag("import", out isImport)
             ?? ReadLease(call, out lease);
         if (problem is not null)
 {
-return call.RefuseAsync(problem);
+return call.RejectAsync(problem);
 }
 
 if (TableNames.HasObjects(table))
@@ -44,7 +44,7 @@ return PutValueAsync(call, table, key, lease, isImport);
                 : null);
         if (problem is not null)
 {
-return call.RefuseAsync(problem);
+return call.RejectAsync(problem);
 }
 
 if (TableNames.HasObjects(table))
@@ -60,18 +60,18 @@ return PostValueAsync(call, table, lease);
     {
         var problem = TablePath.ReadForWriting(call, out var table);
         byte[] key = [];
-        problem ??= Routes.ReadKey(call, out key) ?? RefuseTtl(call) ?? call.Query.RefuseRest();
+        problem ??= Routes.ReadKey(call, out key) ?? RejectTtl(call) ?? call.Query.RejectUnknown();
         JsonRequest? request = null;
         if (problem is null)
         {
             (problem, request) = await JsonRequest.ReadAsync(
-                call, call.Api.Options.MaxValue, JsonRequest.PatchTypes, mustState: true);
+                call, call.Api.Options.MaxValue, JsonRequest.PatchTypes, requiresType: true);
         }
 
         using (request)
         {
             await (problem is not null
-                ? call.RefuseAsync(problem)
+                ? call.RejectAsync(problem)
                 : WritePath.RunAsync(call, new RowPatch(table, key, request!.Json), request.Body));
         }
     }
@@ -81,10 +81,10 @@ return PostValueAsync(call, table, lease);
     {
         var problem = TablePath.ReadForWriting(call, out var table);
         byte[] key = [];
-        problem ??= Routes.ReadKey(call, out key) ?? call.Query.RefuseRest();
+        problem ??= Routes.ReadKey(call, out key) ?? call.Query.RejectUnknown();
         if (problem is not null)
         {
-            return call.RefuseAsync(problem);
+            return call.RejectAsync(problem);
         }
 
         return WritePath.RunAsync(call, TableRowDelete.Of(table, key, call.Options.When), body: default);
@@ -95,7 +95,7 @@ return PostValueAsync(call, table, lease);
         var (problem, value) = await ReadValueAsync(call, isImport);
         if (problem is not null)
         {
-            await call.RefuseAsync(problem);
+            await call.RejectAsync(problem);
             return;
         }
 
@@ -126,7 +126,7 @@ return PostValueAsync(call, table, lease);
         var (problem, value) = await ReadValueAsync(call, isImport: false);
         if (problem is not null)
         {
-            await call.RefuseAsync(problem);
+            await call.RejectAsync(problem);
             return;
         }
 
@@ -138,11 +138,11 @@ return PostValueAsync(call, table, lease);
     private static async ValueTask PutJsonAsync(Call call, string table, byte[] key, LeaseChoice lease, bool isImport)
     {
         var (problem, request) = await JsonRequest.ReadAsync(
-            call, RowLimits.OfJsonBody(call, isImport), JsonRequest.Types);
+            call, RowLimits.MaxJsonBody(call, isImport), JsonRequest.Types);
         using (request)
         {
             await (problem is not null
-                ? call.RefuseAsync(problem)
+                ? call.RejectAsync(problem)
                 : WritePath.RunAsync(
                     call, new RowPut(table, key, request!.Json, lease) { IsImport = isImport }, request.Body));
         }
@@ -154,24 +154,24 @@ return PostValueAsync(call, table, lease);
         using (request)
         {
             await (problem is not null
-                ? call.RefuseAsync(problem)
+                ? call.RejectAsync(problem)
                 : WritePath.RunAsync(call, new RowPost(table, request!.Json, lease), request.Body));
         }
     }
 
     private static ValueTask<(Problem? Problem, ReadOnlySequence<byte> Body)> ReadValueAsync(
         Call call, bool isImport) =>
-        call.Request.ContentType is { Length: > 0 } type && MediaTypes.Check(type) is { } wrong
-            ? new((Problem.Malformed("Content-Type", $"Content-Type {wrong}"), default))
-            : RequestBody.ReadAsync(call, RowLimits.OfValue(call, isImport));
+        call.Request.ContentType is { Length: > 0 } type && MediaTypes.Check(type) is { } error
+            ? new((Problem.Malformed("Content-Type", $"Content-Type {error}"), default))
+            : RequestBody.ReadAsync(call, RowLimits.MaxValue(call, isImport));
 
-    private static Problem? RefuseTtl(Call call) => !call.Query.Has("ttl") ? null : Problem.Malformed(
+    private static Problem? RejectTtl(Call call) => !call.Query.Has("ttl") ? null : Problem.Malformed(
         "ttl",
         "a PATCH moves the expiry only in a table without a leader: here, keep the row's lease alive, or PUT the row "
         + "with a ttl");
 
     private static Problem? ReadLease(Call call, out LeaseChoice lease) =>
-        TakeLease(call, out lease) ?? call.Query.RefuseRest(_ofLeases);
+        TakeLease(call, out lease) ?? call.Query.RejectUnknown(_leaseParameters);
 
     /// <summary>Consumes the parameters <c>ttl</c> and <c>lease</c>.</summary>
     /// <param name="call">The request.</param>

@@ -25,50 +25,50 @@ internal sealed record HomeAnswer(int Status, byte[] Body, HomeOutcome Outcome, 
     /// <summary>The body of a successful write; otherwise null.</summary>
     public JsonObject? Json { get; private init; }
 
-    public static HomeAnswer Of(HttpResponseMessage answer, byte[] body)
+    public static HomeAnswer Of(HttpResponseMessage response, byte[] body)
     {
-        var type = answer.Content.Headers.ContentType;
-        var outcome = answer.StatusCode switch
+        var type = response.Content.Headers.ContentType;
+        var outcome = response.StatusCode switch
         {
             HttpStatusCode.OK or HttpStatusCode.Created => HomeOutcome.Done,
             HttpStatusCode.NotFound => HomeOutcome.Absent,
             HttpStatusCode.PreconditionFailed => HomeOutcome.Unmet,
-            _ when type?.MediaType == "application/problem+json" && OutcomeOf(Parse(body)) is { } stated => stated,
+            _ when type?.MediaType == "application/problem+json" && OutcomeOf(Parse(body)) is { } known => known,
             >= HttpStatusCode.InternalServerError => HomeOutcome.Unavailable,
             _ => HomeOutcome.Other,
         };
         var tag = outcome == HomeOutcome.Done
-            ? Numbers.Read(answer.Headers.ETag?.Tag.Trim('"') ?? "", 1, long.MaxValue)
+            ? Numbers.Read(response.Headers.ETag?.Tag.Trim('"') ?? "", 1, long.MaxValue)
             : null;
         return new HomeAnswer(
-            (int)answer.StatusCode, body, outcome, $"which returns {(int)answer.StatusCode} {answer.ReasonPhrase}")
+            (int)response.StatusCode, body, outcome, $"which returns {(int)response.StatusCode} {response.ReasonPhrase}")
         {
             ContentType = type?.ToString(),
-            Location = answer.Headers.Location?.OriginalString,
-            Conflicts = answer.Headers.TryGetValues(HeaderNames.Conflicts, out var conflicts)
+            Location = response.Headers.Location?.OriginalString,
+            Conflicts = response.Headers.TryGetValues(HeaderNames.Conflicts, out var conflicts)
                 ? conflicts.First()
                 : null,
             Tag = tag ?? 0,
-            Lease = answer.Headers.TryGetValues(HeaderNames.Lease, out var lease)
+            Lease = response.Headers.TryGetValues(HeaderNames.Lease, out var lease)
                 ? Numbers.Read(lease.First(), 1, long.MaxValue) ?? 0
                 : 0,
-            IsReplayed = answer.Headers.Contains(HeaderNames.Replayed),
+            IsReplayed = response.Headers.Contains(HeaderNames.Replayed),
         };
     }
 
     /// <summary>
     /// Lists a response object, its items and their results, each with its own revision or else that of its parent.
     /// </summary>
-    public static IEnumerable<(JsonObject Part, long Revision)> PartsOf(JsonObject part, long revision = 0)
+    public static IEnumerable<(JsonObject Part, long Revision)> ObjectsOf(JsonObject part, long revision = 0)
     {
         revision = (long?)part["revision"] ?? revision;
         var inner = (part["items"] ?? part["results"])?.AsArray() ?? [];
-        return inner.SelectMany(one => PartsOf(one!.AsObject(), revision)).Append((part, revision));
+        return inner.SelectMany(one => ObjectsOf(one!.AsObject(), revision)).Append((part, revision));
     }
 
     /// <summary>Adds what the body reports about a write.</summary>
-    /// <param name="isOfRow">Whether the write was of one row rather than a transaction or batch.</param>
-    public HomeReply OfWrite(bool isOfRow)
+    /// <param name="isSingleRow">Whether the write was of one row rather than a transaction or batch.</param>
+    public HomeReply WithWriteResult(bool isSingleRow)
     {
         if (Outcome != HomeOutcome.Done)
         {
@@ -81,15 +81,15 @@ internal sealed record HomeAnswer(int Status, byte[] Body, HomeOutcome Outcome, 
             return new HomeReply(HomeOutcome.Unanswered, "and no node responded");
         }
 
-        var parts = PartsOf(json).ToList();
+        var parts = ObjectsOf(json).ToList();
         return this with
         {
             Json = json,
-            Written = parts.Max(
-                one => isOfRow || one.Part.ContainsKey("version") || (bool?)one.Part["deleted"] == true
+            WrittenRevision = parts.Max(
+                one => isSingleRow || one.Part.ContainsKey("version") || (bool?)one.Part["deleted"] == true
                     ? one.Revision
                     : 0),
-            MadeKey = isOfRow && (string?)json["key"] is { } key ? Encoding.UTF8.GetBytes(key) : null,
+            GeneratedKey = isSingleRow && (string?)json["key"] is { } key ? Encoding.UTF8.GetBytes(key) : null,
             IsReplayed = IsReplayed
                 || parts.Exists(
                     static one => (bool?)one.Part["replayed"] == true
@@ -98,7 +98,7 @@ internal sealed record HomeAnswer(int Status, byte[] Body, HomeOutcome Outcome, 
     }
 
     /// <summary>Adds the id of the row's newest version.</summary>
-    public HomeReply OfVersions() =>
+    public HomeReply WithVersionId() =>
         Outcome == HomeOutcome.Done ? this with { Version = (string?)Parse(Body)?["versions"]?[0]?["id"] } : this;
 
     private static HomeOutcome? OutcomeOf(JsonNode? problem) => (string?)problem?["code"] switch

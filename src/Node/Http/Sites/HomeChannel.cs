@@ -16,8 +16,8 @@ namespace RaftCluster.Node.Http.Sites;
 /// <param name="call">The request.</param>
 /// <param name="row">Its row; null for a transaction or a batch.</param>
 /// <param name="body">The body to send.</param>
-/// <param name="here">Serves the request in this cluster.</param>
-internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<ValueTask> here) : IHomeChannel
+/// <param name="serveLocally">Serves the request in this cluster.</param>
+internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<ValueTask> serveLocally) : IHomeChannel
 {
     /// <summary>
     /// The path is built from the key that was checked, because the client's text could name another row once it is
@@ -31,39 +31,39 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
     };
 
     /// <inheritdoc/>
-    public long Lease => row is null ? 0 : EarlyRefusal.LeaseNamed(call);
+    public long Lease => row is null ? 0 : EarlyRejection.LeaseNamed(call);
 
     /// <inheritdoc/>
     public ValueTask<HomeReply> SendAsync(SiteRow site, Precondition when, Deadline deadline, long lease = 0) =>
         ExchangeAsync(site, call.Method, Path + Query(lease), HeadersFor(site, when), deadline);
 
     /// <inheritdoc/>
-    public ValueTask<HomeReply> LookAsync(SiteRow site, bool withVersion, Deadline deadline) => withVersion
+    public ValueTask<HomeReply> QueryRowAsync(SiteRow site, bool withVersion, Deadline deadline) => withVersion
         ? ExchangeAsync(site, HttpMethods.Get, $"{Path}?conflicts=true", [], deadline, readsVersion: true)
         : ExchangeAsync(site, HttpMethods.Head, Path, [], deadline);
 
     /// <inheritdoc/>
-    public ValueTask AnswerHereAsync() => here();
+    public ValueTask RespondLocallyAsync() => serveLocally();
 
     /// <inheritdoc/>
     public ValueTask RelayAsync(HomeReply reply)
     {
-        var answer = (HomeAnswer)reply;
-        call.SetHeaders(answer.Status, call.Api.Store.Applied.Revision);
+        var response = (HomeAnswer)reply;
+        call.SetHeaders(response.Status, call.Api.Store.Applied.Revision);
         var headers = call.Response.Headers;
-        headers.ContentType = answer.ContentType;
+        headers.ContentType = response.ContentType;
         headers.XContentTypeOptions = "nosniff";
         headers.ContentSecurityPolicy = "sandbox";
-        headers[HeaderNames.Conflicts] = answer.Conflicts;
-        return call.EndAsync(answer.Body);
+        headers[HeaderNames.Conflicts] = response.Conflicts;
+        return call.EndAsync(response.Body);
     }
 
     /// <inheritdoc/>
-    public ValueTask ShowAsync(HomeReply reply, long revision, Row? row)
+    public ValueTask RespondToWriteAsync(HomeReply reply, long revision, Row? row)
     {
-        var answer = (HomeAnswer)reply;
-        var json = answer.Json!;
-        foreach (var (part, _) in HomeAnswer.PartsOf(json).Where(
+        var response = (HomeAnswer)reply;
+        var json = response.Json!;
+        foreach (var (part, _) in HomeAnswer.ObjectsOf(json).Where(
             static one => one.Part.ContainsKey("revision")).ToList())
         {
             part["revision"] = revision;
@@ -71,7 +71,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
             part.Remove("lease");
         }
 
-        call.SetHeaders(answer.Status, revision);
+        call.SetHeaders(response.Status, revision);
         if (row is not null && json.ContainsKey("version"))
         {
             json["version"] = row.Version;
@@ -79,7 +79,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
             call.Response.Headers[HeaderNames.Version] = row.Version.ToString(CultureInfo.InvariantCulture);
         }
 
-        call.Response.Headers.Location = answer.Location;
+        call.Response.Headers.Location = response.Location;
         call.Response.ContentType = "application/json";
         return call.EndAsync(Encoding.UTF8.GetBytes(json.ToJsonString()));
     }
@@ -87,8 +87,8 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
     /// <summary>
     /// Whether an option is forwarded unchanged. The others apply only to this cluster, or are set again.
     /// </summary>
-    private static bool IsPassedOn(RequestOption term) =>
-        term is RequestOption.Durability or RequestOption.Fence or RequestOption.Resolve
+    private static bool IsForwarded(RequestOption option) =>
+        option is RequestOption.Durability or RequestOption.Fence or RequestOption.Resolve
         or RequestOption.W or RequestOption.R or RequestOption.Sloppy;
 
     private async ValueTask<HomeReply> ExchangeAsync(
@@ -103,7 +103,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
         var why = "it does not respond in time";
         var client = call.Api.Sites!.Client;
         var isWrite = !HttpMethods.IsGet(method) && !HttpMethods.IsHead(method);
-        foreach (var url in client.AddressesOf(site).TakeWhile(_ => !deadline.IsOver))
+        foreach (var url in client.AddressesOf(site).TakeWhile(_ => !deadline.IsExpired))
         {
             using var content = new ForwardedBody(body);
             using var request = new HttpRequestMessage(
@@ -112,7 +112,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
             headers.ForEach(header => request.Headers.TryAddWithoutValidation(header.Name, header.Value));
             // The other site must not forward it back, even if the home has moved.
             request.Headers.TryAddWithoutValidation(HeaderNames.Site, "here");
-            request.Headers.TryAddWithoutValidation(HeaderNames.Wait, Duration.Format(deadline.LeftForLeader));
+            request.Headers.TryAddWithoutValidation(HeaderNames.Wait, Duration.Format(deadline.RemainingForLeader));
             if (call.Request.ContentType is { } type)
             {
                 content.Headers.TryAddWithoutValidation("Content-Type", type);
@@ -120,42 +120,42 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
 
             try
             {
-                using var answer = await client.SendAsync(
+                using var response = await client.SendAsync(
                     site.Name, request, HttpCompletionOption.ResponseContentRead, deadline.Token);
-                if (answer.StatusCode is HttpStatusCode.Unauthorized or HttpStatusCode.Forbidden)
+                if (response.StatusCode is HttpStatusCode.Unauthorized or HttpStatusCode.Forbidden)
                 {
                     // The client's token was accepted here. It is this site's token that lacks rights.
                     return new HomeReply(HomeOutcome.Unsent, "which rejects this one's token: see --site-tokens");
                 }
 
-                if (answer.StatusCode >= HttpStatusCode.InternalServerError)
+                if (response.StatusCode >= HttpStatusCode.InternalServerError)
                 {
-                    client.Avoid(url);
+                    client.MarkFailed(url);
                 }
 
-                var read = HomeAnswer.Of(answer, await answer.Content.ReadAsByteArrayAsync(deadline.Token));
+                var read = HomeAnswer.Of(response, await response.Content.ReadAsByteArrayAsync(deadline.Token));
                 if (isWrite)
 {
-return read.OfWrite(isOfRow: row is not null);
+return read.WithWriteResult(isSingleRow: row is not null);
 }
 
 if (readsVersion)
 {
-return read.OfVersions();
+return read.WithVersionId();
 }
 
 return read;
             }
             catch (Exception failed)
-                when (failed is HttpRequestException or IOException or OperationCanceledException or LinkFault)
+                when (failed is HttpRequestException or IOException or OperationCanceledException or LinkException)
             {
-                client.Avoid(url);
-                if (content.Begun)
+                client.MarkFailed(url);
+                if (content.HasStarted)
                 {
                     return new HomeReply(HomeOutcome.Unanswered, "and no response came");
                 }
 
-                why = LinkFault.Of(failed).Message;
+                why = LinkException.Of(failed).Message;
             }
         }
 
@@ -167,8 +167,8 @@ return read;
         List<(string Name, string? Value)> headers =
         [
             .. call.Request.Headers
-                .Where(static header => RequestOptionNames.Headers.TryGetValue(header.Key, out var term)
-                    && IsPassedOn(term))
+                .Where(static header => RequestOptionNames.Headers.TryGetValue(header.Key, out var option)
+                    && IsForwarded(option))
                 .SelectMany(static header => header.Value.Select(value => (header.Key, value))),
         ];
         if (when.Kind != PreconditionKind.None)
@@ -188,7 +188,7 @@ return read;
         {
             // Each attempt may translate the tags differently. The hash shows that it is still the same request.
             var hash = key is not null && !call.Options.When.Revisions.IsEmpty ? $" {call.HashOf(body)}" : "";
-            headers.Add((HeaderNames.FromSite, RequestRouter.OwnSiteOf(call.Api) + hash));
+            headers.Add((HeaderNames.FromSite, RequestRouter.LocalSiteOf(call.Api) + hash));
         }
 
         return headers;
@@ -196,14 +196,14 @@ return read;
 
     private string Query(long lease)
     {
-        var kept = call.Target.Query.Split('&', StringSplitOptions.RemoveEmptyEntries)
+        var forwarded = call.Target.Query.Split('&', StringSplitOptions.RemoveEmptyEntries)
             .Select(static pair =>
                 pair.Split('=', 2).Select(static text => PercentEncoding.DecodeQuery(text) ?? "").ToArray())
             .Where(static pair => !RequestOptionNames.Parameters.TryGetValue(pair[0], out var stated)
-                || IsPassedOn(stated.Term))
+                || IsForwarded(stated.Term))
             .Where(pair => row is null || pair[0] != "lease")
             .Select(static pair => string.Join('=', pair.Select(Uri.EscapeDataString)))
             .Concat(lease == 0 ? [] : [string.Create(CultureInfo.InvariantCulture, $"lease={lease}")]);
-        return string.Join('&', kept) is { Length: > 0 } query ? $"?{query}" : "";
+        return string.Join('&', forwarded) is { Length: > 0 } query ? $"?{query}" : "";
     }
 }

@@ -14,26 +14,26 @@ internal static class HomeRequest
 {
     /// <summary>Serves a request for a row if another site may have to be involved.</summary>
     /// <param name="call">The request.</param>
-    /// <param name="here">Serves the request in this cluster.</param>
-    /// <param name="answer">Completes when the response is written.</param>
+    /// <param name="serveLocally">Serves the request in this cluster.</param>
+    /// <param name="response">Completes when the response is written.</param>
     /// <returns>False if the caller should serve the request locally.</returns>
-    public static bool TryAnswer(Call call, Handler here, out ValueTask answer)
+    public static bool TryRespond(Call call, Handler serveLocally, out ValueTask response)
     {
-        answer = default;
+        response = default;
         byte[] key = [];
-        if (!RequestRouter.MayGoHome(call)
+        if (!RequestRouter.MayRouteToHome(call)
             || TablePath.Read(call, out var table) is not null
             || (call.KeyText.Length > 0 && Routes.ReadKey(call, out key) is not null)
             || (call.KeyText.Length == 0 && !HttpMethods.IsPost(call.Method))
             // A revision only has a meaning in this cluster.
             || (!call.IsWrite && call.Query.Has("rev"))
             || RequestRouter.HomeOf(call, table, key) is not { } route
-            || (route.IsHere && !HomeKeys.WasSent(call)))
+            || (route.IsLocal && !HomeKeys.WasSent(call)))
         {
             return false;
         }
 
-        answer = AnswerAsync(call, route, here);
+        response = RespondAsync(call, route, serveLocally);
         return true;
     }
 
@@ -42,7 +42,7 @@ internal static class HomeRequest
     /// <param name="input">The transaction.</param>
     /// <param name="body">Its text.</param>
     public static ValueTask TransactAsync(Call call, TransactionInput input, byte[] body) =>
-        RequestRouter.MayGoHome(call) && RequestRouter.HomeOf(call, [input]) is { } route
+        RequestRouter.MayRouteToHome(call) && RequestRouter.HomeOf(call, [input]) is { } route
             ? SendTransactionAsync(call, route, input, body)
             : WritePath.RunAsync(call, new TransactionWrite(input), body);
 
@@ -51,7 +51,7 @@ internal static class HomeRequest
     /// <param name="items">The items.</param>
     /// <param name="body">Their text.</param>
     public static ValueTask BatchAsync(Call call, BatchItem[] items, byte[] body) =>
-        RequestRouter.MayGoHome(call)
+        RequestRouter.MayRouteToHome(call)
             && RequestRouter.HomeOf(call, items.Select(static item => item.Input)) is { } route
             ? SendBatchAsync(call, route, items, body)
             : BatchWrite.RunAsync(call, items, body);
@@ -60,22 +60,22 @@ internal static class HomeRequest
     {
         var channel = new HomeChannel(
             call, row: null, body, () => WritePath.RunAsync(call, new TransactionWrite(input), body));
-        return new HomeWrite(call, route, channel, isOfRow: false).WriteAsync(HomeKeys.Of(call, body));
+        return new HomeWrite(call, route, channel, isSingleRow: false).WriteAsync(HomeKeys.Of(call, body));
     }
 
     private static ValueTask SendBatchAsync(Call call, HomeRoute route, BatchItem[] items, byte[] body)
     {
         var keys = HomeKeys.Of(call, items, body);
-        var sent = keys is not null && call.Caller is { IsLimited: true } caller ? WithOwnKeys(body, caller) : body;
+        var sent = keys is not null && call.Caller is { IsLimited: true } caller ? WithCallerScopedKeys(body, caller) : body;
         var channel = new HomeChannel(call, row: null, sent, () => BatchWrite.RunAsync(call, items, body));
-        return new HomeWrite(call, route, channel, isOfRow: false).WriteAsync(keys);
+        return new HomeWrite(call, route, channel, isSingleRow: false).WriteAsync(keys);
     }
 
-    private static async ValueTask AnswerAsync(Call call, HomeRoute route, Handler here)
+    private static async ValueTask RespondAsync(Call call, HomeRoute route, Handler serveLocally)
     {
-        var problem = RequestAccess.OfKeys(call, StateMachine.TouchedKeys.Row(route.Table, route.Key, call.MayChange));
+        var problem = RequestAccess.CheckKeys(call, StateMachine.TouchedKeys.Row(route.Table, route.Key, call.MayChange));
         if (problem is null && route.Site is { } site && call.Query.Has("lease")
-            && (!HttpMethods.IsPut(call.Method) || EarlyRefusal.LeaseNamed(call) == 0))
+            && (!HttpMethods.IsPut(call.Method) || EarlyRejection.LeaseNamed(call) == 0))
         {
             problem = HomeWrite.ForeignLease(site);
         }
@@ -88,12 +88,12 @@ internal static class HomeRequest
 
         if (problem is not null)
         {
-            await call.RefuseAsync(problem);
+            await call.RejectAsync(problem);
             return;
         }
 
-        var steps = new HomeWrite(call, route, new HomeChannel(call, route, body, () => here(call)), isOfRow: true);
-        await (call.IsWrite ? steps.WriteAsync(HomeKeys.Of(call, body)) : steps.ReadAsync());
+        var homeWrite = new HomeWrite(call, route, new HomeChannel(call, route, body, () => serveLocally(call)), isSingleRow: true);
+        await (call.IsWrite ? homeWrite.WriteAsync(HomeKeys.Of(call, body)) : homeWrite.ReadAsync());
     }
 
     /// <summary>
@@ -114,14 +114,14 @@ internal static class HomeRequest
     /// <summary>
     /// The home sees one token for all callers of this site, so the idempotency keys must identify the caller.
     /// </summary>
-    private static byte[] WithOwnKeys(byte[] batch, Caller caller)
+    private static byte[] WithCallerScopedKeys(byte[] batch, Caller caller)
     {
         var json = JsonNode.Parse(batch)!;
         foreach (var item in json["items"]!.AsArray())
         {
             if ((string?)item![BatchItem.KeyMember] is { } key)
             {
-                item[BatchItem.KeyMember] = caller.NameOutcome(key);
+                item[BatchItem.KeyMember] = caller.OutcomeKeyFor(key);
             }
         }
 

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Http.Sites;
 internal static class SharedRow
 {
     /// <summary>Serves a request that is about the versions of a row.</summary>
-    public static ValueTask AnswerAsync(Call call, Table table) 
+    public static ValueTask RespondAsync(Call call, Table table) 
 {
 if (!call.IsWrite)
 {
@@ -19,12 +19,12 @@ if (call.Options.Copies?.Resolve is { } context)
 return ResolveAsync(call, table, context);
 }
 
-return call.RefuseAsync(Problem.Malformed("conflicts", "conflicts is of reads: a write names what it replaces as Raft-Resolve"));
+return call.RejectAsync(Problem.Malformed("conflicts", "conflicts is of reads: a write names what it replaces as Raft-Resolve"));
 }
 
     private static async ValueTask ResolveAsync(Call call, Table table, string context)
     {
-        var problem = Routes.ReadKey(call, out var key) ?? call.Query.RefuseRest();
+        var problem = Routes.ReadKey(call, out var key) ?? call.Query.RejectUnknown();
         var removes = HttpMethods.IsDelete(call.Method);
         problem ??= removes || HttpMethods.IsPut(call.Method) ? null : Problem.Malformed(HeaderNames.Resolve, "Raft-Resolve goes with PUT and DELETE");
         JsonRequest? request = null;
@@ -36,7 +36,7 @@ return call.RefuseAsync(Problem.Malformed("conflicts", "conflicts is of reads: a
         using (request)
         {
             await (problem is not null
-                ? call.RefuseAsync(problem)
+                ? call.RejectAsync(problem)
                 : WritePath.RunAsync(call, new SharedResolution(table.Name, key, request?.Json, context), request?.Body));
         }
     }
@@ -46,13 +46,13 @@ return call.RefuseAsync(Problem.Malformed("conflicts", "conflicts is of reads: a
     /// </summary>
     public static ValueTask GetAsync(Call call, Table table)
     {
-        var problem = call.Query.TakeSwitch("conflicts", out var wantsVersions);
+        var problem = call.Query.TakeFlag("conflicts", out var wantsVersions);
         if (problem is null && !wantsVersions)
         {
-            return ReadRow.AnswerAsync(call);
+            return ReadRow.RespondAsync(call);
         }
 
-        problem = Routes.ReadKey(call, out var key) ?? problem ?? call.Query.RefuseRest("conflicts");
-        return problem is not null ? call.RefuseAsync(problem) : ConflictRequests.ReadSharedAsync(call, table, key);
+        problem = Routes.ReadKey(call, out var key) ?? problem ?? call.Query.RejectUnknown("conflicts");
+        return problem is not null ? call.RejectAsync(problem) : ConflictRequests.ReadSharedAsync(call, table, key);
     }
 }

@@ -15,7 +15,7 @@ namespace RaftCluster.Node.Http.Sites;
 internal static class SiteFeed
 {
     /// <summary>Serves the request.</summary>
-    public static ValueTask AnswerAsync(Call call)
+    public static ValueTask RespondAsync(Call call)
     {
         var copy = call.Query.Take("copy");
 var after = call.Query.Take("after") ?? "";
@@ -23,9 +23,9 @@ var id = call.Query.Take("id");
 var lineage = call.Query.Take("lineage");
         var from = Numbers.Read(call.Query.Take("from") ?? "1", 1, long.MaxValue);
 var at = Numbers.Read(call.Query.Take("at") ?? "1", 1, long.MaxValue);
-        var unclear = call.Query.TakeSwitch("digest", out var isDigest);
-        var problem = SitePath.Read(call, out var name) ?? unclear
-            ?? call.Query.RefuseRest("copy", "after", "from", "at", "id", "lineage", "digest")
+        var invalid = call.Query.TakeFlag("digest", out var isDigest);
+        var problem = SitePath.Read(call, out var name) ?? invalid
+            ?? call.Query.RejectUnknown("copy", "after", "from", "at", "id", "lineage", "digest")
             ?? Require(from is not null, "from", "a revision, from 1 on")
             ?? Require(at is not null, "at", "a revision, from 1 on")
             ?? Require(id is null || SiteIds.Read(id) is not null, "id", "16 hexadecimal digits")
@@ -35,7 +35,7 @@ var at = Numbers.Read(call.Query.Take("at") ?? "1", 1, long.MaxValue);
         var feed = new SiteChanges(call, name, SiteIds.Read(id) ?? 0, SiteIds.Read(lineage), AcceptedBy(call));
         if (problem is not null)
 {
-return call.RefuseAsync(problem);
+return call.RejectAsync(problem);
 }
 
 if (copy is null)
@@ -51,32 +51,32 @@ return feed.CopyAsync(copy, at!.Value, Convert.FromBase64String(after), isDigest
     /// </summary>
     private static (byte Format, ulong? List) AcceptedBy(Call call)
     {
-        var stated = MediaTypeHeaderValue.TryParse(call.Request.Headers.Accept, out var accepted)
+        var parameters = MediaTypeHeaderValue.TryParse(call.Request.Headers.Accept, out var accepted)
             ? accepted.Parameters
             : [];
         return ((byte)(Numbers.Read(Find("format") ?? "", 1, byte.MaxValue) ?? PageFormats.First),
             SiteIds.Read(Find("list")));
 
-        string? Find(string name) => stated.FirstOrDefault(one => one.Name == name)?.Value;
+        string? Find(string name) => parameters.FirstOrDefault(one => one.Name == name)?.Value;
     }
 
     private static Problem? Require(bool holds, string parameter, string form) => holds ? null : Problem.Malformed(parameter, $"{parameter} is {form}");
 
-    public static ValueTask ShowAsync(Call call, Result.SitePageRead read)
+    public static ValueTask WriteResponseAsync(Call call, Result.SitePageRead read)
     {
         call.SetHeaders(StatusCodes.Status200OK, read.Page.Head.Revision);
         call.Response.ContentType = SitePage.ContentType;
         call.Response.Headers.CacheControl = "no-store";
         var first = read.Page.ToArray();
-        return read.Rest is null || call.IsHead ? call.EndAsync(first) : SendInPartsAsync(call, first, read.Rest);
+        return read.Rest is null || call.IsHead ? call.EndAsync(first) : SendInChunksAsync(call, first, read.Rest);
     }
 
-    private static async ValueTask SendInPartsAsync(Call call, byte[] first, IEnumerable<ReadOnlyMemory<byte>> rest)
+    private static async ValueTask SendInChunksAsync(Call call, byte[] first, IEnumerable<ReadOnlyMemory<byte>> rest)
     {
         // The first chunk stays in memory, and each further one is held by both its reader and the server.
-        if (call.RefuseLongAnswer(3L * first.Length) is { } refusal)
+        if (call.ReserveResponseOrReject(3L * first.Length) is { } rejection)
         {
-            await call.RefuseAsync(refusal);
+            await call.RejectAsync(rejection);
             return;
         }
 
@@ -85,14 +85,14 @@ return feed.CopyAsync(copy, at!.Value, Convert.FromBase64String(after), isDigest
             if (HttpProtocol.IsHttp10(call.Request.Protocol))
             {
                 // Some proxies use HTTP/1.0. Without chunked encoding, only the length reveals a truncated page.
-                call.Response.ContentLength = first.Length + rest.Sum(static part => (long)part.Length);
+                call.Response.ContentLength = first.Length + rest.Sum(static chunk => (long)chunk.Length);
             }
 
-            foreach (var part in rest.Prepend(first))
+            foreach (var chunk in rest.Prepend(first))
             {
-                call.TakeRoomForAnswer(first.Length + (2L * part.Length));
-                call.Response.BodyWriter.Write(part.Span);
-                if (!await SlicedAnswer.FlushAsync(call, holdsRoom: true))
+                call.ReserveResponse(first.Length + (2L * chunk.Length));
+                call.Response.BodyWriter.Write(chunk.Span);
+                if (!await SlicedResponse.FlushAsync(call, holdsMemory: true))
                 {
                     call.Abort();
                     return;

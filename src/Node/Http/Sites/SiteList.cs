@@ -13,52 +13,52 @@ namespace RaftCluster.Node.Http.Sites;
 internal static class SiteList
 {
     /// <summary>Serves the request.</summary>
-    public static ValueTask AnswerAsync(Call call) => call.Query.RefuseRest() is { } problem
-        ? call.RefuseAsync(problem)
+    public static ValueTask RespondAsync(Call call) => call.Query.RejectUnknown() is { } problem
+        ? call.RejectAsync(problem)
         : SiteListing.RunAsync(call);
 
     /// <summary>Serves <c>POST /v1/sites/{name}/compare</c>.</summary>
     public static ValueTask CompareAsync(Call call) =>
-        (SitePath.Read(call, out var name) ?? call.Query.RefuseRest()) is { } problem
-        ? call.RefuseAsync(problem)
+        (SitePath.Read(call, out var name) ?? call.Query.RejectUnknown()) is { } problem
+        ? call.RejectAsync(problem)
         : SiteListing.CompareAsync(call, name);
 
-    public static ValueTask ShowAsync(Call call, Result.SitesListed listed)
+    public static ValueTask WriteResponseAsync(Call call, Result.SitesListed listed)
     {
-        var (revision, own, sites, unlinked, open, lost, warnings) = listed;
+        var (revision, localSite, sites, unlinked, open, lost, warnings) = listed;
         call.SetHeaders(StatusCodes.Status200OK, revision);
         var body = new SitesBody(
-            own?.Name, own is null ? null : SiteIds.Text(own.Lineage), Product.Version, open, lost,
+            localSite?.Name, localSite is null ? null : SiteIds.Text(localSite.Lineage), Product.Version, open, lost,
             (long)call.Api.Options.SiteBacklog.TotalMilliseconds, unlinked,
-            own?.Format ?? PageFormats.First, [.. warnings.Select(static warning => warning.Text)],
-            [.. sites.Select(site => Show(site, call.Api.Time))]);
-        return AnswerJson.EndAsync(call, body, AnswerJson.Default.SitesBody);
+            localSite?.Format ?? PageFormats.First, [.. warnings.Select(static warning => warning.Text)],
+            [.. sites.Select(site => ToBody(site, call.Api.Time))]);
+        return ResponseJson.EndAsync(call, body, ResponseJson.Default.SitesBody);
     }
 
-    private static SiteBody Show(SiteStatus site, TimeProvider time)
+    private static SiteBody ToBody(SiteStatus site, TimeProvider time)
     {
-        var (row, link, backlog, tables, refused) = site;
+        var (row, link, backlog, tables, rejected) = site;
         return new(
-            row.Name, [.. row.Urls.Select(static url => Addresses.Show(url))], tables, refused,
+            row.Name, [.. row.Urls.Select(static url => Addresses.Format(url))], tables, rejected,
             Id: row.Id == 0 ? null : SiteIds.Text(row.Id),
             Lineage: row.Id == 0 ? null : SiteIds.Text(row.Lineage),
-            HeardMsAgo: link.Heard is { } heard ? (long)time.GetElapsedTime(heard).TotalMilliseconds : null,
+            HeardMsAgo: link.LastResponseAt is { } heard ? (long)time.GetElapsedTime(heard).TotalMilliseconds : null,
             ClockOffsetMs: (long?)link.ClockOffset?.TotalMilliseconds,
             link.Version, row.Format, link.Behind, (long)link.Lag(time).TotalMilliseconds, backlog.Revisions,
             (long)backlog.Age.TotalMilliseconds, link.Copying,
             Waits: link.Fault?.Message,
-            Reason: link.Fault is null ? null : LinkFault.NameOf(link.Fault.Reason),
+            Reason: link.Fault is null ? null : LinkException.NameOf(link.Fault.Reason),
             Comparison: new SiteComparisonBody(
                 row.Round,
-                link.RoundThere,
+                link.RemoteRound,
                 Differing: (link.Comparing?.Repaired ?? 0)
-                    + Math.Max(link.Comparing?.Left ?? 0, row.Compared?.Left ?? 0) + (link.ComparedThere?.Left ?? 0),
+                    + Math.Max(link.Comparing?.Left ?? 0, row.Compared?.Left ?? 0) + (link.RemoteComparison?.Left ?? 0),
                 IsMutual: row.Format >= PageFormats.Second,
-                Here: Show(row.Compared),
-                There: Show(link.ComparedThere)));
+                Here: ToBody(row.Compared),
+                There: ToBody(link.RemoteComparison)));
     }
 
-    private static ComparedRowsBody? Show(ComparedRows? found) => found is { Round: > 0 }
+    private static ComparedRowsBody? ToBody(ComparedRows? found) => found is { Round: > 0 }
         ? new ComparedRowsBody(
             found.Round, found.Rows, found.Repaired, found.Left, found.Skipped?.Count ?? 0,
             [.. (found.Skipped?.First ?? []).Select(static one => new SkippedTableBody(one.Table, one.Why))])

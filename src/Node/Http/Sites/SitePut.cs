@@ -12,17 +12,17 @@ namespace RaftCluster.Node.Http.Sites;
 /// </summary>
 internal static class SitePut
 {
-    private const int Longest = 64 << 10;
-    public const int MostUrls = 16;
+    private const int MaxBodyBytes = 64 << 10;
+    public const int MaxUrls = 16;
 
     /// <summary>Serves the request.</summary>
-    public static async ValueTask AnswerAsync(Call call)
+    public static async ValueTask RespondAsync(Call call)
     {
-        var problem = SitePath.Read(call, out var name) ?? call.Query.RefuseRest();
+        var problem = SitePath.Read(call, out var name) ?? call.Query.RejectUnknown();
         JsonRequest? request = null;
         if (problem is null)
         {
-            (problem, request) = await JsonRequest.ReadAsync(call, Longest, JsonRequest.Types);
+            (problem, request) = await JsonRequest.ReadAsync(call, MaxBodyBytes, JsonRequest.Types);
         }
 
         using (request)
@@ -31,11 +31,11 @@ internal static class SitePut
             string? joined = null;
             if (problem is null && Read(request!.Json, out urls, out joined) is { } fault)
             {
-                problem = Refusals.OfInput(fault);
+                problem = Rejections.OfInput(fault);
             }
 
             Write write = joined is null ? new SiteWrite(name, urls) : new TableJoin(name, joined);
-            await (problem is not null ? call.RefuseAsync(problem) : WritePath.RunAsync(call, write, request!.Body));
+            await (problem is not null ? call.RejectAsync(problem) : WritePath.RunAsync(call, write, request!.Body));
         }
     }
 
@@ -49,7 +49,7 @@ internal static class SitePut
         }
 
         var reader = new ObjectReader(json);
-        if (reader.Take("own") is { ValueKind: not JsonValueKind.True })
+        if (reader.Optional("own") is { ValueKind: not JsonValueKind.True })
         {
             reader.Fail("own", "is true");
         }
@@ -68,9 +68,9 @@ internal static class SitePut
     private static Fault? ReadUrls(JsonElement json, out ImmutableArray<Uri> urls)
     {
         urls = [];
-        if (json.ValueKind != JsonValueKind.Array || json.GetArrayLength() is 0 or > MostUrls)
+        if (json.ValueKind != JsonValueKind.Array || json.GetArrayLength() is 0 or > MaxUrls)
         {
-            return new Fault("", $"is a list of 1 to {MostUrls} addresses of the site's nodes");
+            return new Fault("", $"is a list of 1 to {MaxUrls} addresses of the site's nodes");
         }
 
         var read = ImmutableArray.CreateBuilder<Uri>();
@@ -82,7 +82,7 @@ internal static class SitePut
                 || url.PathAndQuery != "/"
                 || url.UserInfo.Length > 0)
             {
-                return new Fault(Places.Item("", read.Count), "is no address of a node: http://host:port");
+                return new Fault(JsonPaths.Item("", read.Count), "is no address of a node: http://host:port");
             }
 
             read.Add(url);
@@ -97,7 +97,7 @@ internal static class SitePut
 internal static class SiteDelete
 {
     /// <summary>Serves the request.</summary>
-    public static ValueTask AnswerAsync(Call call) => (SitePath.Read(call, out var name) ?? call.Query.RefuseRest()) is { } problem
-        ? call.RefuseAsync(problem)
+    public static ValueTask RespondAsync(Call call) => (SitePath.Read(call, out var name) ?? call.Query.RejectUnknown()) is { } problem
+        ? call.RejectAsync(problem)
         : WritePath.RunAsync(call, new SiteRemoval(name), body: default);
 }

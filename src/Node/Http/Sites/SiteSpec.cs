@@ -12,7 +12,7 @@ internal static class SiteSpec
     private static readonly Parameter _name = InPath("name", Identifier, "The name of the other cluster.");
 
     private static readonly Schema _newSite = Named("NewSite", OneOf(
-        ObjectOf(Required("urls", ArrayOf(Url).Between(1, SitePut.MostUrls), "The HTTP APIs of its nodes.")).Closed(),
+        ObjectOf(Required("urls", ArrayOf(Url).Between(1, SitePut.MaxUrls), "The HTTP APIs of its nodes.")).Closed(),
         ObjectOf(Required("own", Exactly(true), "This cluster is called so.")).Closed(),
         ObjectOf(Required("join", Text, "This table of this cluster may join that of the other sites.")).Closed()));
 
@@ -20,7 +20,7 @@ internal static class SiteSpec
     {
         HeadId = "headListSites",
         Parameters = [RequestHeaders.Wait, RequestHeaders.Forward, RequestHeaders.Session],
-        Responses = [new(200, "The sites, by name.", Body.Json(AnswerJson.Default.SitesBody))],
+        Responses = [new(200, "The sites, by name.", Body.Json(ResponseJson.Default.SitesBody))],
     };
 
     public static EndpointSpec Put() => new("putSite", "Says where another cluster is, or what this one is called among them.")
@@ -49,7 +49,7 @@ internal static class SiteSpec
         {
             Description = "The response comes at once. The comparison has ended when both sites show its round.",
             Parameters = [_name, RequestHeaders.Wait, RequestHeaders.Forward, RequestHeaders.Session],
-            Responses = [new(200, "The sites, with the round that begins.", Body.Json(AnswerJson.Default.SitesBody))],
+            Responses = [new(200, "The sites, with the round that begins.", Body.Json(ResponseJson.Default.SitesBody))],
             Problems = [Absent],
         };
 

@@ -7,21 +7,21 @@ namespace RaftCluster.Node.Http;
 internal static class ReadTable
 {
     /// <summary>Handles the request.</summary>
-    public static ValueTask AnswerAsync(Call call)
+    public static ValueTask RespondAsync(Call call)
     {
         var problem = TablePath.Read(call, out var table);
         long? revision = null;
-        problem ??= RowsRead.ReadRevision(in call.Query, out revision) ?? call.Query.RefuseRest("rev");
+        problem ??= RowsRead.ReadRevision(in call.Query, out revision) ?? call.Query.RejectUnknown("rev");
         return problem is not null
-            ? call.RefuseAsync(problem)
+            ? call.RejectAsync(problem)
             : ReadPath.RunAsync(call, new TableLookup(table) { Revision = revision });
     }
 
-    public static ValueTask ShowAsync(Call call, Result.TableFound found) => found.Table.IsBuiltIn
-        ? ShowBuiltInAsync(call, TableWriter.Item(found.Table, found.Size), found.Revision)
-        : ShowAsync(call, found.Table, found.Revision);
+    public static ValueTask WriteResponseAsync(Call call, Result.TableFound found) => found.Table.IsBuiltIn
+        ? WriteBuiltInAsync(call, TableWriter.Item(found.Table, found.Size), found.Revision)
+        : WriteResponseAsync(call, found.Table, found.Revision);
 
-    private static ValueTask ShowAsync(Call call, Table found, long revision)
+    private static ValueTask WriteResponseAsync(Call call, Table found, long revision)
     {
         if (Conditional.SetHeaders(call, found.Revision, found.Version, revision))
         {
@@ -35,10 +35,10 @@ internal static class ReadTable
     /// <summary>
     /// A built-in table's response includes its size, which changes without a new definition. So it has no entity tag.
     /// </summary>
-    private static ValueTask ShowBuiltInAsync(Call call, byte[] shown, long revision)
+    private static ValueTask WriteBuiltInAsync(Call call, byte[] body, long revision)
     {
         call.SetHeaders(StatusCodes.Status200OK, revision);
         call.Response.ContentType = "application/json";
-        return call.EndAsync(shown);
+        return call.EndAsync(body);
     }
 }

@@ -7,23 +7,23 @@ namespace RaftCluster.Node.Http;
 internal static class ReadTables
 {
     /// <summary>Handles the request.</summary>
-    public static ValueTask AnswerAsync(Call call)
+    public static ValueTask RespondAsync(Call call)
     {
         var problem = RowsRead.ReadRevision(in call.Query, out var revision)
-            ?? call.Query.RefuseRest("rev")
+            ?? call.Query.RejectUnknown("rev")
             ?? (call.Options.Condition is { } header
                 ? Problem.Malformed(header, $"{header} is about one table; a list has no entity tag")
                 : null);
         return problem is not null
-            ? call.RefuseAsync(problem)
+            ? call.RejectAsync(problem)
             : ReadPath.RunAsync(call, new TableListing { Revision = revision });
     }
 
-    public static ValueTask ShowAsync(Call call, Result.TablesListed tables)
+    public static ValueTask WriteResponseAsync(Call call, Result.TablesListed tables)
     {
         call.SetHeaders(StatusCodes.Status200OK, tables.Revision);
         // Table.Bytes has an allowance beyond the definition's text, which covers the numbers of its item.
-        return LongAnswer.EndAsync(call, Write, tables.Items.Sum(static item => item.Table.Bytes));
+        return LongResponse.EndAsync(call, Write, tables.Items.Sum(static item => item.Table.Bytes));
 
         void Write(Utf8JsonWriter json)
         {

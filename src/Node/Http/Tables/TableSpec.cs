@@ -13,7 +13,7 @@ namespace RaftCluster.Node.Http;
 internal static class TableSpec
 {
     private static readonly Schema _column = Named("Column", ObjectOf(
-        Required("name", Text, $"1 to {Column.LongestName} bytes, without colons and control characters."),
+        Required("name", Text, $"1 to {Column.MaxNameLength} bytes, without colons and control characters."),
         Required("type", Words(ColumnTypes.Names)),
         Optional("nullable", Bool.Default(false), "Whether a row may have no value in it."),
         Optional(
@@ -29,7 +29,7 @@ internal static class TableSpec
 
     private static readonly Schema _definition = Named("Definition", ObjectOf(
         Optional("name", Text, "That in the path."),
-        Optional("columns", ArrayOf(_column).AtMost(TableDefinition.MostColumns), "Without it rows are any JSON objects."),
+        Optional("columns", ArrayOf(_column).AtMost(TableDefinition.MaxColumns), "Without it rows are any JSON objects."),
         Optional(
             "key",
             WordsOf<TableKey>().Default("given"),
@@ -74,7 +74,7 @@ internal static class TableSpec
             + "The longest prefix wins; the empty one is for all other keys."),
         Optional(
             "sites",
-            ArrayOf(Text).Between(0, SitesDefinition.Most),
+            ArrayOf(Text).Between(0, SitesDefinition.MaxSites),
             "The clusters that share the table: each writes it, and has what the "
             + "others write. It names two or more. An empty list ends the sharing. So does a definition without "
             + "it that has a revision in If-Match; any other definition without it keeps the sharing.")));

@@ -9,47 +9,47 @@ namespace RaftCluster.Node.Http;
 internal static class WriteTable
 {
     /// <summary>The maximum length of a definition, in bytes: enough for a thousand columns.</summary>
-    private const int Longest = 1 << 20;
+    private const int MaxBodyLength = 1 << 20;
 
     /// <summary>Creates a table, or changes its definition.</summary>
     public static async ValueTask PutAsync(Call call)
     {
         var isForced = false;
         var problem = TablePath.ReadForWriting(call, out var table)
-            ?? call.Query.TakeSwitch("force", out isForced)
-            ?? call.Query.RefuseRest("force");
+            ?? call.Query.TakeFlag("force", out isForced)
+            ?? call.Query.RejectUnknown("force");
         JsonRequest? request = null;
         if (problem is null)
         {
-            (problem, request) = await JsonRequest.ReadAsync(call, Longest, JsonRequest.Types);
+            (problem, request) = await JsonRequest.ReadAsync(call, MaxBodyLength, JsonRequest.Types);
         }
 
         using (request)
         {
             if (problem is not null)
             {
-                await call.RefuseAsync(problem);
+                await call.RejectAsync(problem);
                 return;
             }
 
             var stored = TableChecks.Stored(call, table);
-            if (StatedDefinition.Read(table, request!.Json, stored, out var stated) is { } fault)
+            if (StatedDefinition.Read(table, request!.Json, stored, out var specified) is { } fault)
             {
-                await call.RefuseAsync(Refusals.OfInput(fault));
+                await call.RejectAsync(Rejections.OfInput(fault));
                 return;
             }
 
             // Requests for such rows use this node's definition without consulting a leader, so it must be applied here
             // first.
-            call.AwaitsOwnWrite = stated.Definition.Leaderless is not null;
-            await WritePath.RunAsync(call, new TablePut(table, stated, isForced), request.Body);
+            call.AwaitsLocalApply = specified.Definition.Leaderless is not null;
+            await WritePath.RunAsync(call, new TablePut(table, specified, isForced), request.Body);
         }
     }
 
     /// <summary>Writes the response to a definition.</summary>
-    public static ValueTask ShowAsync(Call call, Result.TableDefined defined)
+    public static ValueTask WriteResponseAsync(Call call, Result.TableDefined defined)
     {
-        RowAnswers.SetWritten(call, defined.Revision, defined.Version, defined.WasThere);
+        RowResponses.SetWritten(call, defined.Revision, defined.Version, defined.Existed);
         return call.EndJsonAsync(json =>
         {
             json.WriteNumber("revision", defined.Revision);
@@ -61,7 +61,7 @@ internal static class WriteTable
 
     /// <summary>Removes a table and all of its rows.</summary>
     public static ValueTask DeleteAsync(Call call) => (Check(call, out var table) ?? TableChecks.CheckRemovable(call, table)) is { } problem
-        ? call.RefuseAsync(problem)
+        ? call.RejectAsync(problem)
         : TableDrop.RunAsync(call, table, call.Options.When);
 
     private static void WriteList(Utf8JsonWriter json, string name, ImmutableArray<string> items)
@@ -82,5 +82,5 @@ internal static class WriteTable
 
     private static Problem? Check(Call call, out string table) =>
         TablePath.ReadForWriting(call, out table)
-        ?? call.Query.RefuseRest();
+        ?? call.Query.RejectUnknown();
 }

@@ -15,15 +15,15 @@ internal static class Transact
     private const int SliceBytes = 256 << 10;
 
     /// <summary>Handles the request.</summary>
-    public static async ValueTask AnswerAsync(Call call)
+    public static async ValueTask RespondAsync(Call call)
     {
-        var problem = call.Query.RefuseRest() ?? (call.Options.Condition is { } header
+        var problem = call.Query.RejectUnknown() ?? (call.Options.Condition is { } header
             ? Problem.Malformed(header, $"{header} is about one row; a transaction has conditions of its own")
             : null);
         JsonRequest? request = null;
         if (problem is null)
         {
-            (problem, request) = await JsonRequest.ReadAsync(call, RequestBody.Longest, JsonRequest.Types);
+            (problem, request) = await JsonRequest.ReadAsync(call, RequestBody.MaxLength, JsonRequest.Types);
         }
 
         using (request)
@@ -31,21 +31,21 @@ internal static class Transact
             TransactionInput? input = null;
             if (problem is null && TransactionInput.Read(request!.Json, call.Api.Options.MaxValue, out input) is { } fault)
             {
-                problem = Refusals.OfInput(fault);
+                problem = Rejections.OfInput(fault);
             }
 
-            problem ??= input!.HasReads ? Refusals.OfWaitingRows(call.Api) : null;
+            problem ??= input!.HasReads ? Rejections.OfWaitingRows(call.Api) : null;
             if (problem is not null)
             {
-                await call.RefuseAsync(problem);
+                await call.RejectAsync(problem);
             }
-            else if (TransactionQuery.IsOne(call, input!))
+            else if (TransactionQuery.AppliesTo(call, input!))
             {
-                await TransactionRead.AnswerAsync(call, input!, request!.Body);
+                await TransactionRead.RespondAsync(call, input!, request!.Body);
             }
-            else if (CopyTransaction.TableOf(call, input!) is { } table)
+            else if (ReplicaTransaction.TableOf(call, input!) is { } table)
             {
-                await AddAsync(call, table, input!, request!.Body);
+                await RunLeaderlessAsync(call, table, input!, request!.Body);
             }
             else
             {
@@ -58,10 +58,10 @@ internal static class Transact
     /// <param name="call">The request.</param>
     /// <param name="result">The result.</param>
     /// <param name="view">The view that it was read from; null when it went through the log.</param>
-    public static ValueTask ShowAsync(Call call, Result.Transacted result, IRowReader? view) =>
-        view is null && call.Api.Budgets.Responses.IsFull && BytesOf(result) > MemoryBudget.Small
-            ? ShowLaterAsync(call, result)
-            : ShowNowAsync(call, result, view);
+    public static ValueTask WriteResponseAsync(Call call, Result.Transacted result, IRowReader? view) =>
+        view is null && call.Api.Budgets.Responses.IsFull && BytesOf(result) > MemoryBudget.MaxSmallSize
+            ? WriteWhenMemoryIsFreeAsync(call, result)
+            : WriteNowAsync(call, result, view);
 
     private static long BytesOf(Result.Transacted result) => result.Outcome.Results.Sum(BytesOf);
 
@@ -75,68 +75,68 @@ internal static class Transact
     /// <summary>
     /// The transaction is already applied, so its response waits for memory instead of being rejected.
     /// </summary>
-    private static async ValueTask ShowLaterAsync(Call call, Result.Transacted result)
+    private static async ValueTask WriteWhenMemoryIsFreeAsync(Call call, Result.Transacted result)
     {
         var budgets = call.Api.Budgets;
-var held = BytesOf(result);
+var rowBytes = BytesOf(result);
         using (var waiting = budgets.WaitingRows.Open())
         {
-            waiting.Resize(held);
+            waiting.Resize(rowBytes);
 
             // The reservation is released at once, because the response reserves for itself, slice by slice.
-            using var turn = await budgets.Responses.ReserveAsync(held, call.BudgetOwner, call.Aborted);
+            using var reservation = await budgets.Responses.ReserveAsync(rowBytes, call.BudgetOwner, call.Aborted);
         }
 
-        await ShowNowAsync(call, result, view: null);
+        await WriteNowAsync(call, result, view: null);
     }
 
     /// <summary>Writes the response. It uses the view only until it returns.</summary>
-    private static ValueTask ShowNowAsync(Call call, Result.Transacted result, IRowReader? view)
+    private static ValueTask WriteNowAsync(Call call, Result.Transacted result, IRowReader? view)
     {
-        var answer = TransactionResults.Show(call.Api, result, view);
+        var response = TransactionResults.Format(call.Api, result, view);
         call.SetHeaders(StatusCodes.Status200OK, result.Outcome.Revision);
         call.Response.ContentType = "application/json";
-        if (answer.IsEmpty)
+        if (response.IsEmpty)
         {
-            return call.EndAsync(answer.Frame);
+            return call.EndAsync(response.Frame);
         }
 
-        var held = BytesOf(result);
-        if (held > SliceBytes)
+        var rowBytes = BytesOf(result);
+        if (rowBytes > SliceBytes)
         {
-            return call.RefuseLongAnswer(held) is { } refusal
-                ? call.RefuseAsync(refusal)
-                : SendAsync(call, answer, held);
+            return call.ReserveResponseOrReject(rowBytes) is { } rejection
+                ? call.RejectAsync(rejection)
+                : SendAsync(call, response, rowBytes);
         }
 
-        var first = new ArrayBufferWriter<byte>(answer.Frame.Length + (int)held + 256);
-        if (answer.WriteSlice(first, SliceBytes))
+        var first = new ArrayBufferWriter<byte>(response.Frame.Length + (int)rowBytes + 256);
+        if (response.WriteSlice(first, SliceBytes))
         {
             return call.EndAsync(first.WrittenSpan);
         }
 
-        if (call.RefuseLongAnswer(held + first.WrittenCount) is { } overloaded)
+        if (call.ReserveResponseOrReject(rowBytes + first.WrittenCount) is { } overloaded)
         {
-            return call.RefuseAsync(overloaded);
+            return call.RejectAsync(overloaded);
         }
 
         call.Response.BodyWriter.Write(first.WrittenSpan);
-        return SendAsync(call, answer, held);
+        return SendAsync(call, response, rowBytes);
     }
 
     /// <summary>
     /// Sends the rest in slices. The response keeps memory reserved for its rows and for its longest slice.
     /// </summary>
-    private static async ValueTask SendAsync(Call call, AnswerRows answer, long held)
+    private static async ValueTask SendAsync(Call call, ResponseRows response, long rowBytes)
     {
         // Until the response has started, the server holds two copies of what is written.
         await call.Response.StartAsync(call.Aborted);
         var body = call.Response.BodyWriter;
         while (true)
         {
-            var isLast = answer.WriteSlice(body, SliceBytes);
-            call.TakeRoomForAnswer(held + body.UnflushedBytes);
-            if (isLast || !await SlicedAnswer.FlushAsync(call, holdsRoom: true))
+            var isLast = response.WriteSlice(body, SliceBytes);
+            call.ReserveResponse(rowBytes + body.UnflushedBytes);
+            if (isLast || !await SlicedResponse.FlushAsync(call, holdsMemory: true))
             {
                 return;
             }
@@ -146,8 +146,8 @@ var held = BytesOf(result);
         }
     }
 
-    private static ValueTask AddAsync(Call call, Table table, TransactionInput input, byte[] body) =>
-        RequestBody.TakeRoomForDefaults(call, table) is { } problem
-            ? call.RefuseAsync(problem)
-            : CopyTransaction.RunAsync(call, table, input, body, CopyParameters.RepetitionOf(call));
+    private static ValueTask RunLeaderlessAsync(Call call, Table table, TransactionInput input, byte[] body) =>
+        RequestBody.ReserveForDefaults(call, table) is { } problem
+            ? call.RejectAsync(problem)
+            : ReplicaTransaction.RunAsync(call, table, input, body, ReplicaParameters.RetryInfoOf(call));
 }

@@ -17,7 +17,7 @@ internal sealed class TransactionRead(TransactionInput input, ReadOnlyMemory<byt
     /// <param name="call">The request.</param>
     /// <param name="input">The parsed transaction.</param>
     /// <param name="body">Its body.</param>
-    public static ValueTask AnswerAsync(Call call, TransactionInput input, ReadOnlyMemory<byte> body)
+    public static ValueTask RespondAsync(Call call, TransactionInput input, ReadOnlyMemory<byte> body)
     {
         call.OnlyReads = true;
         // Transactions always read the newest rows, whatever consistency the request specifies.
@@ -26,10 +26,10 @@ internal sealed class TransactionRead(TransactionInput input, ReadOnlyMemory<byt
     }
 
     /// <inheritdoc/>
-    public override Problem? Authorize(RequestContext request, Caller caller) => RequestAccess.OfTransaction(request, input);
+    public override Problem? Authorize(RequestContext request, Caller caller) => RequestAccess.CheckTransaction(request, input);
 
     /// <inheritdoc/>
-    public override async ValueTask ShowAsync(Call call, IRowReader view)
+    public override async ValueTask WriteResponseAsync(Call call, IRowReader view)
     {
         var pace = call.BeginRead();
         ValueTask sending;
@@ -42,8 +42,8 @@ internal sealed class TransactionRead(TransactionInput input, ReadOnlyMemory<byt
             }
 
             sending = result is Result.Transacted transacted
-                ? Transact.ShowAsync(call, transacted, view)
-                : ResultAnswers.ShowAsync(call, result);
+                ? Transact.WriteResponseAsync(call, transacted, view)
+                : ResultResponses.WriteResponseAsync(call, result);
         }
 
         // A client that reads slowly must not hold the view.

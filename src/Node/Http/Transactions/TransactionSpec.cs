@@ -99,7 +99,7 @@ internal static class TransactionSpec
         + "conditions are true, those of else otherwise, in order, each seeing what those before it did.")
     {
         Description =
-            $"At most {ByteSize.Show(RequestBody.Longest)}. A rejection names the location: then[3].key. To write, a token needs the role write.",
+            $"At most {ByteSize.Format(RequestBody.MaxLength)}. A rejection names the location: then[3].key. To write, a token needs the role write.",
         Parameters = [.. RequestHeaders.OfWrites, RequestHeaders.Site, RequestHeaders.Fallback],
         Body = Body.Json(Request),
         Responses = [new(200, "The result.", Body.Json(_transacted), Replayed), CommonSpec.Accepted],

@@ -36,24 +36,24 @@ internal sealed record ConsoleFile(byte[] Body, string ContentType, EntityTagHea
     /// <summary>
     /// Handles the request. The rest of the path is looked up literally as a file's name, so it can't traverse folders.
     /// </summary>
-    public static ValueTask AnswerAsync(Call call)
+    public static ValueTask RespondAsync(Call call)
     {
-        if (call.Query.RefuseRest() is { } problem)
+        if (call.Query.RejectUnknown() is { } problem)
         {
-            return call.RefuseAsync(problem);
+            return call.RejectAsync(problem);
         }
 
         var path = call.Target.Path;
         var name = path.Length <= Root.Length ? Page : path[Root.Length..];
         return All.TryGetValue(name, out var file)
-            ? file.ShowAsync(call)
-            : call.RefuseAsync(new Problem(ProblemCode.NoSuchResource, "the console has no such file; it begins at /ui", "path"));
+            ? file.WriteResponseAsync(call)
+            : call.RejectAsync(new Problem(ProblemCode.NoSuchResource, "the console has no such file; it begins at /ui", "path"));
     }
 
-    private ValueTask ShowAsync(Call call)
+    private ValueTask WriteResponseAsync(Call call)
     {
-        var isKnown = IsIn(call.Request.Headers.IfNoneMatch);
-        call.SetHeaders(isKnown ? StatusCodes.Status304NotModified : StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
+        var isUnchanged = MatchesTag(call.Request.Headers.IfNoneMatch);
+        call.SetHeaders(isUnchanged ? StatusCodes.Status304NotModified : StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         var headers = call.Response.Headers;
         headers.ETag = Tag.ToString();
         // The browser revalidates each time, and mostly gets 304. So it never mixes two versions after an upgrade.
@@ -63,7 +63,7 @@ internal sealed record ConsoleFile(byte[] Body, string ContentType, EntityTagHea
         headers["Referrer-Policy"] = "no-referrer";
         headers["Cross-Origin-Opener-Policy"] = "same-origin";
         headers["Cross-Origin-Resource-Policy"] = "same-origin";
-        if (isKnown)
+        if (isUnchanged)
         {
             return default;
         }
@@ -72,8 +72,8 @@ internal sealed record ConsoleFile(byte[] Body, string ContentType, EntityTagHea
         return call.EndAsync(Body);
     }
 
-    private bool IsIn(StringValues stated) =>
-        EntityTagHeaderValue.TryParseList(stated, out var tags)
+    private bool MatchesTag(StringValues ifNoneMatch) =>
+        EntityTagHeaderValue.TryParseList(ifNoneMatch, out var tags)
         && tags.Any(tag => tag.Equals(EntityTagHeaderValue.Any) || tag.Compare(Tag, useStrongComparison: false));
 
     private static FrozenDictionary<string, ConsoleFile> Load()

@@ -9,24 +9,24 @@ namespace RaftCluster.Node.Operations.Diagnosis;
 internal sealed class LogRing(TimeProvider time) : ILoggerProvider
 {
     /// <summary>How many lines are kept.</summary>
-    public const int Kept = 2000;
+    public const int Capacity = 2000;
 
     /// <summary>
     /// Lines are truncated to this length: enough for a stack trace, but not for a large value that ended up in a
     /// message.
     /// </summary>
-    private const int Longest = 2000;
+    private const int MaxLineLength = 2000;
 
     private readonly Lock _gate = new();
     private readonly Queue<string> _lines = new();
 
     /// <summary>The newest lines, the oldest of them first.</summary>
-    /// <param name="most">How many at most.</param>
-    public IReadOnlyList<string> Read(int most)
+    /// <param name="max">How many at most.</param>
+    public IReadOnlyList<string> Read(int max)
     {
         lock (_gate)
         {
-            return [.. _lines.Skip(Math.Max(0, _lines.Count - most))];
+            return [.. _lines.Skip(Math.Max(0, _lines.Count - max))];
         }
     }
 
@@ -42,8 +42,8 @@ internal sealed class LogRing(TimeProvider time) : ILoggerProvider
     {
         lock (_gate)
         {
-            _lines.Enqueue(line.Length > Longest ? line[..Longest] + "…" : line);
-            if (_lines.Count > Kept)
+            _lines.Enqueue(line.Length > MaxLineLength ? line[..MaxLineLength] + "…" : line);
+            if (_lines.Count > Capacity)
             {
                 _lines.Dequeue();
             }

@@ -27,10 +27,10 @@ internal sealed class NodeDiagnosis(TimeProvider time)
     /// <summary>Records a sync of the log.</summary>
     /// <param name="took">How long it took.</param>
     /// <param name="bytes">How many bytes were synced.</param>
-    public void Synced(TimeSpan took, long bytes)
+    public void RecordSync(TimeSpan took, long bytes)
     {
         Syncs.Add(took);
-        Metrics.Synced(took, bytes);
+        Metrics.RecordSync(took, bytes);
     }
 
     /// <summary>Where the system takes its time from, as Linux names it; null elsewhere.</summary>

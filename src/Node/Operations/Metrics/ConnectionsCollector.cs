@@ -7,23 +7,23 @@ namespace RaftCluster.Node.Operations.Metrics;
 internal sealed class ConnectionsCollector(NodeConnections connections) : ICollector
 {
     /// <inheritdoc/>
-    public ValueTask CollectAsync(Sheet sheet, CancellationToken cancellation)
+    public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
-        foreach (var places in (ConnectionPlaces[])[connections.Http, connections.Peers])
+        foreach (var slots in (ConnectionSlots[])[connections.Http, connections.Peers])
         {
-            sheet.Set(Series.Connections, places.Taken, places.Port);
-            sheet.Set(Series.ConnectionsLimit, places.Most, places.Port);
-            sheet.Count(Series.ConnectionsClosed, places.Closed, places.Port, "idle");
-            sheet.Count(Series.ConnectionsClosed, places.Refused, places.Port, "refused");
+            writer.Set(Series.Connections, slots.Taken, slots.Port);
+            writer.Set(Series.ConnectionsLimit, slots.Max, slots.Port);
+            writer.Count(Series.ConnectionsClosed, slots.Closed, slots.Port, "idle");
+            writer.Count(Series.ConnectionsClosed, slots.Rejected, slots.Port, "refused");
         }
 
-        sheet.Set(Series.OpenFilesLimit, connections.Limits.Files);
+        writer.Set(Series.OpenFilesLimit, connections.Limits.Files);
         foreach (var pool in connections.Budgets.All)
         {
             var isMemory = pool.Unit == BudgetUnit.Bytes;
-            sheet.Set(isMemory ? Series.BudgetBytes : Series.BudgetFiles, pool.Used, pool.Name);
-            sheet.Set(isMemory ? Series.BudgetMaximumBytes : Series.BudgetMaximumFiles, pool.Limit, pool.Name);
-            sheet.Count(Series.BudgetRejections, pool.Rejected, pool.Name);
+            writer.Set(isMemory ? Series.BudgetBytes : Series.BudgetFiles, pool.Used, pool.Name);
+            writer.Set(isMemory ? Series.BudgetMaximumBytes : Series.BudgetMaximumFiles, pool.Limit, pool.Name);
+            writer.Count(Series.BudgetRejections, pool.Rejected, pool.Name);
         }
 
         return default;

@@ -5,9 +5,9 @@ using Prometheus;
 namespace RaftCluster.Node.Operations.Metrics;
 
 /// <summary>Counts and times HTTP requests, by route, method and status.</summary>
-internal sealed class HttpMeters(Sheet sheet) : ICollector
+internal sealed class HttpMeters(MetricsWriter writer) : ICollector
 {
-    private const int LeastStatus = 100;
+    private const int MinStatus = 100;
     private const int Statuses = 500;
 
     private static readonly Exemplar.LabelKey _traceId = Exemplar.Key("trace_id");
@@ -20,9 +20,9 @@ internal sealed class HttpMeters(Sheet sheet) : ICollector
     public void End() => Interlocked.Decrement(ref _inFlight);
 
     /// <inheritdoc/>
-    public ValueTask CollectAsync(Sheet sheet, CancellationToken cancellation)
+    public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
-        sheet.Set(Series.HttpInFlight, Volatile.Read(ref _inFlight));
+        writer.Set(Series.HttpInFlight, Volatile.Read(ref _inFlight));
         return default;
     }
 
@@ -40,23 +40,23 @@ internal sealed class HttpMeters(Sheet sheet) : ICollector
     }
 
     /// <summary>Creates the meter of a route and method. The caller should cache it.</summary>
-    public Meter MeterOf(string route, string method, bool isTimed) => new(sheet, route, method, isTimed);
+    public Meter MeterOf(string route, string method, bool isTimed) => new(writer, route, method, isTimed);
 
-    internal sealed class Meter(Sheet sheet, string route, string method, bool isTimed)
+    internal sealed class Meter(MetricsWriter writer, string route, string method, bool isTimed)
     {
         private readonly ICounter?[] _codes = new ICounter?[Statuses];
 
-        private readonly IHistogram? _duration = isTimed ? sheet.Histogram(Series.HttpDuration, route, method) : null;
+        private readonly IHistogram? _duration = isTimed ? writer.Histogram(Series.HttpDuration, route, method) : null;
 
         public void Add(int status, TimeSpan took, string? traceParent)
         {
-            Counter(Math.Clamp(status - LeastStatus, 0, Statuses - 1)).Inc();
+            Counter(Math.Clamp(status - MinStatus, 0, Statuses - 1)).Inc();
             Observe(_duration, took, traceParent);
         }
 
-        private ICounter Counter(int status) => Volatile.Read(ref _codes[status]) ?? Make(status);
+        private ICounter Counter(int status) => Volatile.Read(ref _codes[status]) ?? CreateCounter(status);
 
-        private ICounter Make(int status) => _codes[status] = sheet.Counter(
-            Series.HttpRequests, route, method, (status + LeastStatus).ToString(CultureInfo.InvariantCulture));
+        private ICounter CreateCounter(int status) => _codes[status] = writer.Counter(
+            Series.HttpRequests, route, method, (status + MinStatus).ToString(CultureInfo.InvariantCulture));
     }
 }

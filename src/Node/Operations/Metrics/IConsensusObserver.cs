@@ -4,11 +4,11 @@ namespace RaftCluster.Node.Operations.Metrics;
 internal interface IConsensusObserver
 {
     /// <summary>The log was synced.</summary>
-    void Synced(TimeSpan took);
+    void RecordSync(TimeSpan took);
 
     /// <summary>An entry was applied.</summary>
-    void Applied(TimeSpan took);
+    void RecordApply(TimeSpan took);
 
     /// <summary>A member responded to a heartbeat.</summary>
-    void Answered(string member, TimeSpan took);
+    void RecordRoundTrip(string member, TimeSpan took);
 }

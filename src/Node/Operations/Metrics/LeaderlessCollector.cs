@@ -9,41 +9,41 @@ namespace RaftCluster.Node.Operations.Metrics;
 internal sealed class LeaderlessCollector(LeaderlessNode? node, IClusterStatus consensus, string self) : ICollector
 {
     /// <inheritdoc/>
-    public ValueTask CollectAsync(Sheet sheet, CancellationToken cancellation)
+    public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
-        sheet.Set(Series.LeaderlessTables, node?.Tables.Leaderless.Count ?? 0);
-        sheet.Set(Series.LeaderlessIncomplete, node?.Incomplete ?? 0);
-        sheet.Set(Series.LeaderlessTombstones, node?.Sweep.Kept ?? 0);
-        sheet.Set(Series.LeaderlessLostFiles, node?.LostFiles.Length ?? 0);
-        var waiting = node?.Waiting;
-var compared = node?.Compared.ToDictionary();
+        writer.Set(Series.LeaderlessTables, node?.Tables.Leaderless.Count ?? 0);
+        writer.Set(Series.LeaderlessIncomplete, node?.IncompleteTables ?? 0);
+        writer.Set(Series.LeaderlessTombstones, node?.Sweep.RemainingTombstones ?? 0);
+        writer.Set(Series.LeaderlessLostFiles, node?.LostFiles.Length ?? 0);
+        var waiting = node?.PendingHints;
+var compared = node?.ComparisonAges.ToDictionary();
         foreach (var peer in consensus.Status.Members.Select(member => member.Member.Id).Where(id => id != self))
         {
-            sheet.Set(Series.LeaderlessCompared, compared?.GetValueOrDefault(peer).TotalSeconds ?? 0, peer);
-            sheet.Set(Series.LeaderlessWaiting, waiting?.GetValueOrDefault(peer) ?? 0, peer);
+            writer.Set(Series.LeaderlessCompared, compared?.GetValueOrDefault(peer).TotalSeconds ?? 0, peer);
+            writer.Set(Series.LeaderlessWaiting, waiting?.GetValueOrDefault(peer) ?? 0, peer);
         }
 
-        var measures = node?.Measures ?? new CopyMeasures();
+        var measures = node?.Metrics ?? new ReplicaMetrics();
         // Writes are timed only from the first scrape on, because nobody would see the result before.
-        var spread = sheet.Histogram(Series.LeaderlessSpread);
-        measures.Spread ??= took => spread.Observe(took.TotalSeconds);
-        sheet.Count(Series.LeaderlessUnreadable, measures.Unreadable.Count);
-        sheet.Count(Series.LeaderlessForgotten, measures.Forgotten.Count);
-        sheet.Count(Series.LeaderlessRepairs, measures.ByReads.Count, "read");
-        sheet.Count(Series.LeaderlessRepairs, measures.ByHandOff.Count, "hand-off");
-        sheet.Count(Series.LeaderlessRepairs, measures.ByComparison.Count, "comparison");
-        sheet.Count(Series.LeaderlessRequests, measures.Done.Count, "done");
-        sheet.Count(Series.LeaderlessRequests, measures.Sloppy.Count, "sloppy");
-        sheet.Count(Series.LeaderlessRequests, measures.TooFew.Count, "too-few-copies");
-        sheet.Count(Series.LeaderlessRequests, measures.Unknown.Count, "unknown");
-        sheet.Count(Series.LeaderlessRequests, measures.Refused.Count, "refused");
+        var spread = writer.Histogram(Series.LeaderlessSpread);
+        measures.OnWriteReplicated ??= took => spread.Observe(took.TotalSeconds);
+        writer.Count(Series.LeaderlessUnreadable, measures.Unreadable.Count);
+        writer.Count(Series.LeaderlessForgotten, measures.Forgotten.Count);
+        writer.Count(Series.LeaderlessRepairs, measures.ReadRepairs.Count, "read");
+        writer.Count(Series.LeaderlessRepairs, measures.HandoffRepairs.Count, "hand-off");
+        writer.Count(Series.LeaderlessRepairs, measures.ComparisonRepairs.Count, "comparison");
+        writer.Count(Series.LeaderlessRequests, measures.Done.Count, "done");
+        writer.Count(Series.LeaderlessRequests, measures.Sloppy.Count, "sloppy");
+        writer.Count(Series.LeaderlessRequests, measures.TooFew.Count, "too-few-copies");
+        writer.Count(Series.LeaderlessRequests, measures.Unknown.Count, "unknown");
+        writer.Count(Series.LeaderlessRequests, measures.Rejected.Count, "refused");
         var (held, moving, degraded) = node?.Placement.Count() ?? default;
-        sheet.Set(Series.PlacementPartitions, held);
-        sheet.Set(Series.PlacementMoving, moving);
-        sheet.Set(Series.PlacementDegraded, degraded);
-        sheet.Set(Series.PlacementStrays, node?.Strays.Left ?? 0);
-        sheet.Count(Series.PlacementFilled, measures.Moved.Count);
-        sheet.Count(Series.PlacementStandIns, measures.StoodIn.Count);
+        writer.Set(Series.PlacementPartitions, held);
+        writer.Set(Series.PlacementMoving, moving);
+        writer.Set(Series.PlacementDegraded, degraded);
+        writer.Set(Series.PlacementHintedRows, node?.HintedRows.RemainingPartitions ?? 0);
+        writer.Count(Series.PlacementFilled, measures.Moved.Count);
+        writer.Count(Series.PlacementStandIns, measures.StandInWrites.Count);
         return default;
     }
 }

@@ -14,8 +14,8 @@ internal sealed class NodeMetrics
 
     private readonly CollectorRegistry _registry = Prometheus.Metrics.NewCustomRegistry();
     private readonly List<ICollector> _collectors = [new RuntimeCollector()];
-    private readonly List<(Sheet Sheet, ICollector Collector)> _featureCollectors = [];
-    private readonly Sheet _sheet;
+    private readonly List<(MetricsWriter Sheet, ICollector Collector)> _featureCollectors = [];
+    private readonly MetricsWriter _writer;
     private readonly IHistogram _syncs;
     private readonly ICounter _written;
 
@@ -25,12 +25,12 @@ internal sealed class NodeMetrics
         var factory = Prometheus.Metrics.WithCustomRegistry(_registry);
         factory.ExemplarBehavior = ExemplarBehavior.NoExemplars();
         DotNetStats.Register(_registry);
-        _sheet = new Sheet(factory, Series.All);
-        _syncs = _sheet.Histogram(Series.LogSyncDuration);
-        _written = _sheet.Counter(Series.LogWritten);
-        Http = new HttpMeters(_sheet);
-        Reads = new ReadMeters(_sheet);
-        Consensus = MeasuresOf(_sheet);
+        _writer = new MetricsWriter(factory, Series.All);
+        _syncs = _writer.Histogram(Series.LogSyncDuration);
+        _written = _writer.Counter(Series.LogWritten);
+        Http = new HttpMeters(_writer);
+        Reads = new ReadMeters(_writer);
+        Consensus = MeasuresOf(_writer);
         _collectors.Add(Http);
     }
 
@@ -49,11 +49,11 @@ internal sealed class NodeMetrics
     /// <summary>Records a sync of the log.</summary>
     /// <param name="took">How long it took.</param>
     /// <param name="bytes">How many bytes were synced.</param>
-    public void Synced(TimeSpan took, long bytes)
+    public void RecordSync(TimeSpan took, long bytes)
     {
         _syncs.Observe(took.TotalSeconds);
         _written.Inc(bytes);
-        Observer?.Synced(took);
+        Observer?.RecordSync(took);
     }
 
     /// <summary>Registers collectors, which are called at each scrape.</summary>
@@ -61,67 +61,67 @@ internal sealed class NodeMetrics
 
     /// <summary>Adds the metrics of a feature to the page.</summary>
     /// <returns>The writer for their values.</returns>
-    public Sheet Define(IEnumerable<SeriesDefinition> series) => _sheet.Beside(series);
+    public MetricsWriter Define(IEnumerable<SeriesDefinition> series) => _writer.CreateSibling(series);
 
     /// <summary>Adds the one collector of a writer that <see cref="Define"/> returned.</summary>
-    public void Add(Sheet sheet, ICollector collector) => _featureCollectors.Add((sheet, collector));
+    public void Add(MetricsWriter writer, ICollector collector) => _featureCollectors.Add((writer, collector));
 
     /// <summary>The media type of what <see cref="WriteAsync"/> writes.</summary>
-    /// <param name="open">Whether the format is OpenMetrics.</param>
-    public static string ContentType(bool open) => open
+    /// <param name="isOpenMetrics">Whether the format is OpenMetrics.</param>
+    public static string ContentType(bool isOpenMetrics) => isOpenMetrics
         ? PrometheusConstants.OpenMetricsContentTypeWithVersionAndEncoding
         : PrometheusConstants.TextContentTypeWithVersionAndEncoding;
 
     /// <summary>Writes all that there is to tell now. Calls must not overlap, because they share a writer.</summary>
     /// <param name="to">The output.</param>
-    /// <param name="open">
+    /// <param name="isOpenMetrics">
     /// Whether to write OpenMetrics, which supports exemplars, rather than Prometheus's text format.
     /// </param>
     /// <param name="cancellation">Cancels the scrape.</param>
     /// <exception cref="OperationCanceledException">The call was cancelled.</exception>
-    public async Task WriteAsync(Stream to, bool open, CancellationToken cancellation)
+    public async Task WriteAsync(Stream to, bool isOpenMetrics, CancellationToken cancellation)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(_timeLimit);
-        _sheet.Begin();
+        _writer.Begin();
         foreach (var collector in _collectors)
         {
-            await collector.CollectAsync(_sheet, limit.Token);
+            await collector.CollectAsync(_writer, limit.Token);
         }
 
-        _sheet.End();
-        foreach (var (sheet, collector) in _featureCollectors)
+        _writer.End();
+        foreach (var (writer, collector) in _featureCollectors)
         {
-            sheet.Begin();
-            await collector.CollectAsync(sheet, limit.Token);
-            sheet.End();
+            writer.Begin();
+            await collector.CollectAsync(writer, limit.Token);
+            writer.End();
         }
 
         await _registry.CollectAndExportAsTextAsync(
-            to, open ? ExpositionFormat.OpenMetricsText : ExpositionFormat.PrometheusText, cancellation);
+            to, isOpenMetrics ? ExpositionFormat.OpenMetricsText : ExpositionFormat.PrometheusText, cancellation);
     }
 
-    private ConsensusMeasures MeasuresOf(Sheet sheet)
+    private ConsensusMeasures MeasuresOf(MetricsWriter writer)
     {
-        var commits = sheet.Histogram(Series.CommitDuration);
-var applies = sheet.Histogram(Series.ApplyDuration);
-var snapshots = sheet.Histogram(Series.SnapshotDuration);
+        var commits = writer.Histogram(Series.CommitDuration);
+var applies = writer.Histogram(Series.ApplyDuration);
+var snapshots = writer.Histogram(Series.SnapshotDuration);
         return new ConsensusMeasures
         {
             CommitTook = took => commits.Observe(took.TotalSeconds),
             ApplyTook = took =>
             {
                 applies.Observe(took.TotalSeconds);
-                Observer?.Applied(took);
+                Observer?.RecordApply(took);
             },
             SnapshotTook = took => snapshots.Observe(took.TotalSeconds),
             RoundTripsOf = peer =>
             {
-                var trips = sheet.Histogram(Series.PeerRoundTrip, peer);
+                var trips = writer.Histogram(Series.PeerRoundTrip, peer);
                 return took =>
                 {
                     trips.Observe(took.TotalSeconds);
-                    Observer?.Answered(peer, took);
+                    Observer?.RecordRoundTrip(peer, took);
                 };
             },
         };

@@ -16,31 +16,31 @@ internal sealed class ReadMeters
     private readonly IHistogram[] _staleness;
     private readonly ICounter[] _forwarded;
 
-    public ReadMeters(Sheet sheet)
+    public ReadMeters(MetricsWriter writer)
     {
-        _passed = [.. _levels.SelectMany(level => _passages.Select(passage => sheet.Counter(Series.ReadGate, level, passage)))];
-        _waits = [.. _levels.Select(level => sheet.Histogram(Series.ReadGateWait, level))];
-        _staleness = [.. _levels.Select(level => sheet.Histogram(Series.ReadStaleness, level))];
-        _forwarded = [.. _results.Select(result => sheet.Counter(Series.Forwards, result))];
+        _passed = [.. _levels.SelectMany(level => _passages.Select(passage => writer.Counter(Series.ReadGate, level, passage)))];
+        _waits = [.. _levels.Select(level => writer.Histogram(Series.ReadGateWait, level))];
+        _staleness = [.. _levels.Select(level => writer.Histogram(Series.ReadStaleness, level))];
+        _forwarded = [.. _results.Select(result => writer.Counter(Series.Forwards, result))];
     }
 
     /// <summary>Records a read that was checked at the gate.</summary>
     /// <param name="level">The consistency that it requested.</param>
     /// <param name="passage">The gate's decision.</param>
     /// <param name="waited">How long that took.</param>
-    public void Asked(ReadConsistency level, Passage passage, TimeSpan waited)
+    public void RecordGateCheck(ReadConsistency level, ReadGateResult passage, TimeSpan waited)
     {
         _passed[((int)level * _passages.Length) + (int)passage].Inc();
         _waits[(int)level].Observe(waited.TotalSeconds);
     }
 
     /// <summary>Records a read that passed without having to wait.</summary>
-    public void Passed(ReadConsistency level) => _passed[(int)level * _passages.Length].Inc();
+    public void RecordPass(ReadConsistency level) => _passed[(int)level * _passages.Length].Inc();
 
     /// <summary>Records the staleness of a read that this node served from a replica that may be behind.</summary>
     /// <param name="level">The consistency that it requested.</param>
     /// <param name="staleness">The upper bound of the replica's staleness; null if it is unknown.</param>
-    public void Served(ReadConsistency level, TimeSpan? staleness)
+    public void RecordStaleness(ReadConsistency level, TimeSpan? staleness)
     {
         if (staleness is { } behind)
         {

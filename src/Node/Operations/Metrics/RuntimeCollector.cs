@@ -6,20 +6,20 @@ internal sealed class RuntimeCollector : ICollector
     private static readonly string[] _generations = ["0", "1", "2", "large", "pinned"];
 
     /// <inheritdoc/>
-    public ValueTask CollectAsync(Sheet sheet, CancellationToken cancellation)
+    public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
-        sheet.Count(Series.GcPause, GC.GetTotalPauseDuration().TotalSeconds);
-        sheet.Count(Series.Allocated, GC.GetTotalAllocatedBytes());
+        writer.Count(Series.GcPause, GC.GetTotalPauseDuration().TotalSeconds);
+        writer.Count(Series.Allocated, GC.GetTotalAllocatedBytes());
         var generations = GC.GetGCMemoryInfo(GCKind.Any).GenerationInfo;
         for (var at = 0; at < Math.Min(generations.Length, _generations.Length); at++)
         {
-            sheet.Set(Series.HeapSize, generations[at].SizeAfterBytes, _generations[at]);
+            writer.Set(Series.HeapSize, generations[at].SizeAfterBytes, _generations[at]);
         }
 
-        sheet.Set(Series.PoolThreads, ThreadPool.ThreadCount);
-        sheet.Set(Series.PoolQueue, ThreadPool.PendingWorkItemCount);
-        sheet.Count(Series.LockContentions, Monitor.LockContentionCount);
-        sheet.Count(Series.TaskFailures, Consensus.TaskFailures.Current.Count);
+        writer.Set(Series.PoolThreads, ThreadPool.ThreadCount);
+        writer.Set(Series.PoolQueue, ThreadPool.PendingWorkItemCount);
+        writer.Count(Series.LockContentions, Monitor.LockContentionCount);
+        writer.Count(Series.TaskFailures, Consensus.TaskFailures.Current.Count);
         return default;
     }
 }

@@ -136,7 +136,7 @@ internal static class Series
     public static readonly SeriesDefinition PlacementDegraded = Gauge(
         "raftcluster_placement_degraded_partitions",
         "Partitions with an owner whose disk is lost or whose member is removed, in the whole cluster.");
-    public static readonly SeriesDefinition PlacementStrays = Gauge(
+    public static readonly SeriesDefinition PlacementHintedRows = Gauge(
         "raftcluster_placement_stray_partitions", "Partitions of which the node has rows to hand to their owners.");
     public static readonly SeriesDefinition PlacementFilled = Counter(
         "raftcluster_placement_filled_total", "Partitions that the node has fetched for a move.");
@@ -238,7 +238,7 @@ internal static class Series
     /// <summary>
     /// The metrics of the process and the runtime that the Prometheus library adds, under its own names.
     /// </summary>
-    public static readonly (string Name, string Help)[] OfTheLibrary =
+    public static readonly (string Name, string Help)[] LibrarySeries =
     [
         ("dotnet_collection_count_total", "GC collection count"),
         ("dotnet_total_memory_bytes", "Total known allocated memory"),
@@ -257,12 +257,12 @@ internal static class Series
     /// <summary>All of them, in the order of this file.</summary>
     public static IReadOnlyList<SeriesDefinition> All => _all;
 
-    private static SeriesDefinition Gauge(string name, string help, int most = 1, params string[] labels) =>
-        _all.Gauge(name, help, most, labels);
+    private static SeriesDefinition Gauge(string name, string help, int maxLabelSets = 1, params string[] labels) =>
+        _all.Gauge(name, help, maxLabelSets, labels);
 
-    private static SeriesDefinition Counter(string name, string help, int most = 1, params string[] labels) =>
-        _all.Counter(name, help, most, labels);
+    private static SeriesDefinition Counter(string name, string help, int maxLabelSets = 1, params string[] labels) =>
+        _all.Counter(name, help, maxLabelSets, labels);
 
-    private static SeriesDefinition Histogram(string name, string help, double[] buckets, int most = 1, params string[] labels) =>
-        _all.Histogram(name, help, buckets, most, labels);
+    private static SeriesDefinition Histogram(string name, string help, double[] buckets, int maxLabelSets = 1, params string[] labels) =>
+        _all.Histogram(name, help, buckets, maxLabelSets, labels);
 }

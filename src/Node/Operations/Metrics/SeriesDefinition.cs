@@ -18,13 +18,13 @@ internal enum SeriesKind
 /// <param name="Name">Its name, by Prometheus's conventions.</param>
 /// <param name="Help">What it means, in one line.</param>
 /// <param name="Labels">The label names.</param>
-/// <param name="Most">
+/// <param name="MaxLabelSets">
 /// The maximum number of label combinations; 1 without labels. For each combination, a histogram has a series per
 /// bucket and two more.
 /// </param>
 /// <param name="Buckets">A histogram's bucket bounds, in its unit.</param>
-internal sealed record SeriesDefinition(SeriesKind Kind, string Name, string Help, string[] Labels, int Most, double[] Buckets)
+internal sealed record SeriesDefinition(SeriesKind Kind, string Name, string Help, string[] Labels, int MaxLabelSets, double[] Buckets)
 {
     /// <summary>The maximum number of time series that it produces.</summary>
-    public int MostSeries => Kind == SeriesKind.Histogram ? Most * (Buckets.Length + 3) : Most;
+    public int MaxSeries => Kind == SeriesKind.Histogram ? MaxLabelSets * (Buckets.Length + 3) : MaxLabelSets;
 }

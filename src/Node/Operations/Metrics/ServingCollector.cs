@@ -14,66 +14,66 @@ internal sealed class ServingCollector(
     NodeOptions options, Health health, Freshness freshness, ChangeHub feeds, BackupSource backups) : ICollector
 {
     /// <inheritdoc/>
-    public ValueTask CollectAsync(Sheet sheet, CancellationToken cancellation)
+    public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         foreach (var check in health.Checks())
         {
-            sheet.Set(Series.HealthCheck, check.Wrong is null, check.Name);
+            writer.Set(Series.HealthCheck, check.Error is null, check.Name);
         }
 
-        sheet.Set(Series.Staleness, freshness.Staleness?.TotalSeconds);
-        if (options.Security.Certificates?.Own.NotAfter is { } end)
+        writer.Set(Series.Staleness, freshness.Staleness?.TotalSeconds);
+        if (options.Security.Certificates?.Certificate.NotAfter is { } end)
         {
-            sheet.Set(Series.CertificateExpiry, (end.ToUniversalTime() - DateTime.UnixEpoch).TotalSeconds);
+            writer.Set(Series.CertificateExpiry, (end.ToUniversalTime() - DateTime.UnixEpoch).TotalSeconds);
         }
 
-        TellFeeds(sheet);
+        CollectFeeds(writer);
         if (backups.Report is { } report)
         {
-            TellBackups(sheet, report);
+            CollectBackups(writer, report);
         }
 
         return default;
     }
 
-    private void TellFeeds(Sheet sheet)
+    private void CollectFeeds(MetricsWriter writer)
     {
         var applied = feeds.Store.Applied.Revision;
         var states = new int[3];
 var furthest = applied + 1;
         foreach (var feed in feeds.Feeds)
         {
-            states[(int)feed.Where]++;
+            states[(int)feed.Phase]++;
             furthest = Math.Min(furthest, feed.FirstUnseen(applied));
         }
 
-        sheet.Set(Series.FeedReaders, states[(int)FeedPlace.InRows], "rows");
-        sheet.Set(Series.FeedReaders, states[(int)FeedPlace.Behind], "behind");
-        sheet.Set(Series.FeedReaders, states[(int)FeedPlace.AtEnd], "end");
-        sheet.Set(Series.FeedReadersLimit, feeds.Limits.Readers);
-        sheet.Set(Series.FeedLagRevisions, applied + 1 - furthest);
-        sheet.Set(Series.FeedLagSeconds, furthest > applied ? 0 : AgeOf(furthest));
-        sheet.Count(Series.FeedClosed, feeds.ClosedSlow.Count, "slow");
-        sheet.Count(Series.FeedClosed, feeds.ClosedCompacted.Count, "compacted");
-        sheet.Count(Series.FeedClosed, feeds.ClosedStopping.Count, "stopping");
-        sheet.Count(Series.FeedClosed, feeds.ClosedRefused.Count, "unauthenticated");
+        writer.Set(Series.FeedReaders, states[(int)FeedPhase.InRows], "rows");
+        writer.Set(Series.FeedReaders, states[(int)FeedPhase.Behind], "behind");
+        writer.Set(Series.FeedReaders, states[(int)FeedPhase.AtEnd], "end");
+        writer.Set(Series.FeedReadersLimit, feeds.Limits.Readers);
+        writer.Set(Series.FeedLagRevisions, applied + 1 - furthest);
+        writer.Set(Series.FeedLagSeconds, furthest > applied ? 0 : AgeOf(furthest));
+        writer.Count(Series.FeedClosed, feeds.ClosedSlow.Count, "slow");
+        writer.Count(Series.FeedClosed, feeds.ClosedCompacted.Count, "compacted");
+        writer.Count(Series.FeedClosed, feeds.ClosedStopping.Count, "stopping");
+        writer.Count(Series.FeedClosed, feeds.ClosedRejected.Count, "unauthenticated");
     }
 
     private double AgeOf(long revision)
     {
         using var rows = feeds.Store.Read();
-        using var walk = rows.Changes(new ChangePlace(Math.Max(revision, rows.OldestRevision)));
-        return walk.NextTransaction()
-            ? Math.Max(0, (feeds.Time.GetUtcNow() - DateTimeOffset.UnixEpoch).TotalSeconds - (walk.Time / 1e6))
+        using var changes = rows.Changes(new ChangePlace(Math.Max(revision, rows.OldestRevision)));
+        return changes.NextTransaction()
+            ? Math.Max(0, (feeds.Time.GetUtcNow() - DateTimeOffset.UnixEpoch).TotalSeconds - (changes.Time / 1e6))
             : 0;
     }
 
-    private void TellBackups(Sheet sheet, BackupReport report)
+    private void CollectBackups(MetricsWriter writer, BackupReport report)
     {
-        sheet.Set(Series.BackupInterval, options.BackupEvery.TotalSeconds);
-        sheet.Set(Series.BackupFailing, report.Error is not null);
-        sheet.Set(Series.BackupTime, report.Newest?.Header.CreatedAt.ToUnixTimeMilliseconds() / 1e3);
-        sheet.Set(Series.BackupSize, report.Newest?.Bytes);
-        sheet.Set(Series.BackupRevision, report.Newest?.Header.Revision);
+        writer.Set(Series.BackupInterval, options.BackupEvery.TotalSeconds);
+        writer.Set(Series.BackupFailing, report.Error is not null);
+        writer.Set(Series.BackupTime, report.Newest?.Header.CreatedAt.ToUnixTimeMilliseconds() / 1e3);
+        writer.Set(Series.BackupSize, report.Newest?.Bytes);
+        writer.Set(Series.BackupRevision, report.Newest?.Header.Revision);
     }
 }

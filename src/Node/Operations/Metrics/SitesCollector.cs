@@ -12,34 +12,34 @@ namespace RaftCluster.Node.Operations.Metrics;
 /// <param name="store">Counts the conflicts of shared tables.</param>
 /// <param name="leaderless">Counts those of tables without a leader.</param>
 /// <param name="time">The clock.</param>
-internal sealed class SitesCollector(Func<SiteKeeper?> sites, IStateMachine store, LeaderlessNode? leaderless, TimeProvider time) : ICollector
+internal sealed class SitesCollector(Func<SiteService?> sites, IStateMachine store, LeaderlessNode? leaderless, TimeProvider time) : ICollector
 {
     /// <inheritdoc/>
-    public ValueTask CollectAsync(Sheet sheet, CancellationToken cancellation)
+    public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
-        if (sites() is { Leads: true } keeper)
+        if (sites() is { IsLeader: true } keeper)
         {
             using var rows = store.Read();
-            foreach (var (site, link, backlog, _, _) in keeper.Survey(rows))
+            foreach (var (site, link, backlog, _, _) in keeper.GetStatuses(rows))
             {
-                sheet.Set(Series.SiteLag, link.Lag(time).TotalSeconds, site.Name);
-                sheet.Set(Series.SiteBacklog, backlog.Revisions, site.Name);
-                sheet.Set(Series.SiteBacklogUse, backlog.Age / keeper.BacklogLimit, site.Name);
-                sheet.Set(Series.SiteClockOffset, link.ClockOffset?.TotalSeconds ?? 0, site.Name);
+                writer.Set(Series.SiteLag, link.Lag(time).TotalSeconds, site.Name);
+                writer.Set(Series.SiteBacklog, backlog.Revisions, site.Name);
+                writer.Set(Series.SiteBacklogUse, backlog.Age / keeper.BacklogLimit, site.Name);
+                writer.Set(Series.SiteClockOffset, link.ClockOffset?.TotalSeconds ?? 0, site.Name);
                 if (link.Fault is { } fault)
                 {
-                    sheet.Set(Series.SiteWaiting, 1, site.Name, LinkFault.NameOf(fault.Reason));
+                    writer.Set(Series.SiteWaiting, 1, site.Name, LinkException.NameOf(fault.Reason));
                 }
 
                 foreach (var kind in SiteWarnings.KindsOfOthers)
                 {
-                    sheet.Set(Series.SiteWarning, 0, site.Name, kind);
+                    writer.Set(Series.SiteWarning, 0, site.Name, kind);
                 }
             }
 
             foreach (var warning in keeper.Warnings.Find(rows))
             {
-                sheet.Set(Series.SiteWarning, 1, warning.Site, warning.Kind);
+                writer.Set(Series.SiteWarning, 1, warning.Site, warning.Kind);
             }
         }
 
@@ -47,11 +47,11 @@ internal sealed class SitesCollector(Func<SiteKeeper?> sites, IStateMachine stor
         foreach (var name in ConflictRules.Names)
         {
             _ = ConflictRules.TryParse(name, out var rule);
-            sheet.Count(Series.ConflictsFound, shared.Found(rule) + (leaderless?.FoundConflicts(rule) ?? 0), name);
+            writer.Count(Series.ConflictsFound, shared.Found(rule) + (leaderless?.FoundConflicts(rule) ?? 0), name);
         }
 
-        sheet.Set(Series.ConflictsOpen, shared.Open + (leaderless?.OpenConflicts ?? 0));
-        sheet.Set(Series.ConflictsLost, shared.Lost.Values.Sum());
+        writer.Set(Series.ConflictsOpen, shared.Open + (leaderless?.OpenConflicts ?? 0));
+        writer.Set(Series.ConflictsLost, shared.Lost.Values.Sum());
         return default;
     }
 }

@@ -6,17 +6,17 @@ namespace RaftCluster.Node.Operations.Metrics;
 internal sealed class SpaceCollector(NodeSpace space) : ICollector
 {
     /// <inheritdoc/>
-    public async ValueTask CollectAsync(Sheet sheet, CancellationToken cancellation)
+    public async ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
-        var room = space.Room;
-        sheet.Set(Series.DiskSize, room.Total);
-        sheet.Set(Series.DiskFree, room.Free);
-        sheet.Set(Series.DiskReserve, room.Reserve);
-        sheet.Set(Series.DiskWorking, room.Working);
-        sheet.Set(Series.DiskLow, room.IsLow);
+        var disk = space.Current;
+        writer.Set(Series.DiskSize, disk.Total);
+        writer.Set(Series.DiskFree, disk.Free);
+        writer.Set(Series.DiskReserve, disk.Reserve);
+        writer.Set(Series.DiskWorking, disk.Working);
+        writer.Set(Series.DiskLow, disk.IsLow);
         try
         {
-            Tell(sheet, await space.UsageAsync(cancellation));
+            CollectUsage(writer, await space.UsageAsync(cancellation));
         }
         catch (OperationCanceledException)
         {
@@ -24,15 +24,15 @@ internal sealed class SpaceCollector(NodeSpace space) : ICollector
         }
     }
 
-    private static void Tell(Sheet sheet, DiskUsage usage)
+    private static void CollectUsage(MetricsWriter writer, DiskUsage usage)
     {
-        sheet.Set(Series.DiskUsage, usage.Log, "log");
-        sheet.Set(Series.DiskUsage, usage.Spare, "spare");
-        sheet.Set(Series.DiskUsage, usage.Rows, "rows");
-        sheet.Set(Series.DiskUsage, usage.Copies, "copies");
-        sheet.Set(Series.DiskUsage, usage.Snapshots, "snapshots");
-        sheet.Set(Series.DiskUsage, usage.Aside, "aside");
-        sheet.Set(Series.DiskUsage, usage.Backups, "backups");
-        sheet.Set(Series.DiskUsage, usage.Other, "other");
+        writer.Set(Series.DiskUsage, usage.Log, "log");
+        writer.Set(Series.DiskUsage, usage.Spare, "spare");
+        writer.Set(Series.DiskUsage, usage.Rows, "rows");
+        writer.Set(Series.DiskUsage, usage.Copies, "copies");
+        writer.Set(Series.DiskUsage, usage.Snapshots, "snapshots");
+        writer.Set(Series.DiskUsage, usage.Aside, "aside");
+        writer.Set(Series.DiskUsage, usage.Backups, "backups");
+        writer.Set(Series.DiskUsage, usage.Other, "other");
     }
 }

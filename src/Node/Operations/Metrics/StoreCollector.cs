@@ -7,41 +7,41 @@ namespace RaftCluster.Node.Operations.Metrics;
 internal sealed class StoreCollector(NodeOptions options, IStateMachine store) : ICollector
 {
     /// <inheritdoc/>
-    public ValueTask CollectAsync(Sheet sheet, CancellationToken cancellation)
+    public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         using (var rows = store.Read())
         {
-            sheet.Set(Series.Revision, rows.Position.Revision);
-            sheet.Set(Series.OldestRevision, rows.OldestRevision);
-            sheet.Set(Series.Tables, rows.Tables().Count);
-            sheet.Set(Series.Leases, rows.SizeOf(SystemTables.Leases).Rows);
-            sheet.Set(Series.Locks, rows.SizeOf(SystemTables.Locks).Rows);
+            writer.Set(Series.Revision, rows.Position.Revision);
+            writer.Set(Series.OldestRevision, rows.OldestRevision);
+            writer.Set(Series.Tables, rows.Tables().Count);
+            writer.Set(Series.Leases, rows.SizeOf(SystemTables.Leases).Rows);
+            writer.Set(Series.Locks, rows.SizeOf(SystemTables.Locks).Rows);
         }
 
-        var figures = store.Figures;
-        sheet.Set(Series.IdempotencyKeys, figures.KeptOutcomes);
-        sheet.Set(Series.IdempotencyBytes, figures.KeptOutcomeBytes);
-        sheet.Set(Series.IdempotencyLimit, options.IdempotencyKeys);
+        var figures = store.Statistics;
+        writer.Set(Series.IdempotencyKeys, figures.KeptOutcomes);
+        writer.Set(Series.IdempotencyBytes, figures.KeptOutcomeBytes);
+        writer.Set(Series.IdempotencyLimit, options.IdempotencyKeys);
         foreach (var family in figures.Families)
         {
-            sheet.Set(Series.StoreFiles, family.FileBytes, family.Name);
-            sheet.Set(Series.StoreMemory, family.MemoryBytes, family.Name);
-            sheet.Set(Series.StoreKeys, family.Keys, family.Name);
-            sheet.Set(Series.StoreLevel0, family.NewestFiles, family.Name);
-            sheet.Set(Series.StorePending, family.PendingCompactionBytes, family.Name);
+            writer.Set(Series.StoreFiles, family.FileBytes, family.Name);
+            writer.Set(Series.StoreMemory, family.MemoryBytes, family.Name);
+            writer.Set(Series.StoreKeys, family.Keys, family.Name);
+            writer.Set(Series.StoreLevel0, family.NewestFiles, family.Name);
+            writer.Set(Series.StorePending, family.PendingCompactionBytes, family.Name);
         }
 
-        sheet.Set(Series.StoreCompactions, figures.RunningCompactions);
-        sheet.Set(Series.StoreFlushes, figures.RunningFlushes);
-        sheet.Count(Series.StoreStalls, figures.WriteDelays, "delay");
-        sheet.Count(Series.StoreStalls, figures.WriteStops, "stop");
-        sheet.Set(Series.StoreStopped, figures.IsWriteStopped);
-        sheet.Set(Series.StoreDelayed, figures.DelayedWriteRate);
-        sheet.Set(Series.UnsettledRanges, figures.UnsettledRanges);
-        sheet.Set(Series.StoreCache, figures.BlockCacheBytes);
-        sheet.Set(Series.StoreCacheLimit, figures.BlockCacheCapacity);
-        sheet.Set(Series.StoreReaders, figures.TableReaderBytes);
-        sheet.Count(Series.StoreErrors, figures.BackgroundErrors);
+        writer.Set(Series.StoreCompactions, figures.RunningCompactions);
+        writer.Set(Series.StoreFlushes, figures.RunningFlushes);
+        writer.Count(Series.StoreStalls, figures.WriteDelays, "delay");
+        writer.Count(Series.StoreStalls, figures.WriteStops, "stop");
+        writer.Set(Series.StoreStopped, figures.IsWriteStopped);
+        writer.Set(Series.StoreDelayed, figures.DelayedWriteRate);
+        writer.Set(Series.UnsettledRanges, figures.UnsettledRanges);
+        writer.Set(Series.StoreCache, figures.BlockCacheBytes);
+        writer.Set(Series.StoreCacheLimit, figures.BlockCacheCapacity);
+        writer.Set(Series.StoreReaders, figures.TableReaderBytes);
+        writer.Count(Series.StoreErrors, figures.BackgroundErrors);
         return default;
     }
 }

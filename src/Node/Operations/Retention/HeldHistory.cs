@@ -62,6 +62,6 @@ var holders = new List<string>();
         now);
 
     /// <summary>Whether this node's disk is low, or another voter has reported a low disk.</summary>
-    public static bool IsDiskLow(IClusterStatus cluster, Room? own) => own is { IsLow: true }
-        || cluster.Status.Members.Any(static one => one is { Room.IsLow: true, Configured.Role: MemberRole.Voter });
+    public static bool IsDiskLow(IClusterStatus cluster, Room? local) => local is { IsLow: true }
+        || cluster.Status.Members.Any(static one => one is { DiskSpace.IsLow: true, Configured.Role: MemberRole.Voter });
 }

@@ -15,37 +15,37 @@ namespace RaftCluster.Node.Operations.Retention;
 public sealed partial class HistoryRetention : IAsyncDisposable
 {
     /// <summary>How often the leader checks whether history has grown too old.</summary>
-    public static readonly TimeSpan Look = TimeSpan.FromSeconds(10);
+    public static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(10);
 
     /// <summary>The minimum pause between attempts to reclaim space on a low disk.</summary>
-    public static readonly TimeSpan AgainWhenLow = TimeSpan.FromSeconds(2);
+    public static readonly TimeSpan LowDiskReclaimInterval = TimeSpan.FromSeconds(2);
 
     /// <summary>The pause between attempts to reclaim space on a disk that is not low.</summary>
-    public static readonly TimeSpan Again = TimeSpan.FromMinutes(1);
+    public static readonly TimeSpan ReclaimInterval = TimeSpan.FromMinutes(1);
 
     /// <summary>The interval between sweep steps while there is something to remove.</summary>
-    public static readonly TimeSpan Step = TimeSpan.FromMilliseconds(100);
+    public static readonly TimeSpan SweepInterval = TimeSpan.FromMilliseconds(100);
 
     /// <summary>How often an idle node checks whether there is something to remove.</summary>
-    public static readonly TimeSpan Rest = TimeSpan.FromSeconds(1);
+    public static readonly TimeSpan IdleInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>
     /// The sweep rate is multiplied by this on a low disk. Free space then matters more than the latency of writes,
     /// most of which are rejected.
     /// </summary>
-    private const int HurryWhenLow = 10;
+    private const int LowDiskRateFactor = 10;
 
     /// <summary>
     /// After rewriting files to speed up lists, the node pauses this many times as long as that took, which bounds the
     /// cost.
     /// </summary>
-    private const int RestAfterTidying = 20;
+    private const int TidyPauseFactor = 20;
 
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(5);
 
     private readonly RetentionPolicy _policy;
     private readonly IReadOnlyList<IHistoryHolder> _holders;
-    private readonly long _most;
+    private readonly long _maxPerStep;
     private readonly IConsensus _consensus;
     private readonly IStateMachine _store;
     private readonly TimeProvider _time;
@@ -53,13 +53,13 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     private readonly Action<StorageException> _fail;
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
-    private readonly Func<Room>? _room;
+    private readonly Func<Room>? _readSpace;
     private readonly DiskBudget _budget;
     private long _swept = -1;
-    private (long Revision, long Floor) _given;
-    private long _givenAt;
-    private TimeSpan _pause = AgainWhenLow;
-    private bool _toldTooLittle;
+    private (long Revision, long Floor) _reclaimed;
+    private long _reclaimedAt;
+    private TimeSpan _pause = LowDiskReclaimInterval;
+    private bool _hasWarnedIncomplete;
     private volatile bool _isSettling;
 
     /// <summary>Starts the background tasks.</summary>
@@ -95,16 +95,16 @@ _time = time;
 _logger = logger;
         _fail = fail ?? consensus.Fail;
         _holders = holders;
-        _room = room;
-        _givenAt = time.GetTimestamp();
-        _most = Math.Max(1, (long)(rate * Step.TotalSeconds));
+        _readSpace = room;
+        _reclaimedAt = time.GetTimestamp();
+        _maxPerStep = Math.Max(1, (long)(rate * SweepInterval.TotalSeconds));
         _running = Task.WhenAll(
             WhileLeading.RunAsync(
-                "history retention", consensus, (_, over) => RunAsync(Look, BoundAsync, over), _fail, _stopping.Token),
+                "history retention", consensus, (_, leadershipEnded) => RunAsync(CheckInterval, ProposeCompactionAsync, leadershipEnded), _fail, _stopping.Token),
             BackgroundTasks.RunAsync(
-                "history sweep", OnFailure.Restart, stop => RunAsync(Step, SweepAsync, stop), _stopping.Token),
+                "history sweep", OnFailure.Restart, stop => RunAsync(SweepInterval, SweepAsync, stop), _stopping.Token),
             BackgroundTasks.RunAsync(
-                "store tidying", OnFailure.Restart, stop => RunAsync(Rest, TidyAsync, stop), _stopping.Token));
+                "store tidying", OnFailure.Restart, stop => RunAsync(IdleInterval, TidyAsync, stop), _stopping.Token));
     }
 
     /// <summary>The floor up to which everything was removed; -1 before the first complete sweep.</summary>
@@ -139,11 +139,11 @@ _logger = logger;
         }
     }
 
-    private async ValueTask<TimeSpan> BoundAsync()
+    private async ValueTask<TimeSpan> ProposeCompactionAsync()
     {
         if (FloorToKeep() is not { } floor)
         {
-            return Look;
+            return CheckInterval;
         }
 
         using var expiry = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
@@ -154,14 +154,14 @@ _logger = logger;
             LogBound(_logger, floor);
         }
 
-        return Look;
+        return CheckInterval;
     }
 
     private long? FloorToKeep()
     {
         using var view = _store.Read();
         var floor = Compaction.FloorOf(
-            view, _holders, _policy, _time.GetUtcNow(), HeldHistory.IsDiskLow(_consensus, _room?.Invoke()));
+            view, _holders, _policy, _time.GetUtcNow(), HeldHistory.IsDiskLow(_consensus, _readSpace?.Invoke()));
         return floor > view.OldestRevision ? floor : null;
     }
 
@@ -177,39 +177,39 @@ revision = view.Position.Revision;
         _isSettling &= !_store.IsSettled;
         if (_store.IsSettled && floor == _swept)
         {
-            await GiveBackAsync(revision, floor);
-            return Rest;
+            await ReclaimSpaceAsync(revision, floor);
+            return IdleInterval;
         }
 
         // Reads the disk, which may take a while.
-        var room = _room?.Invoke();
-        var most = room is { IsLow: true } ? _most * HurryWhenLow : _most;
+        var room = _readSpace?.Invoke();
+        var max = room is { IsLow: true } ? _maxPerStep * LowDiskRateFactor : _maxPerStep;
         if (!_store.IsSettled)
         {
             var left = room is null ? long.MaxValue : room.Free - room.Reserve - room.Working;
-            var settled = await Task.Run(() => _store.Settle(most, left, _stopping.Token));
+            var settled = await Task.Run(() => _store.Settle(max, left, _stopping.Token));
             _isSettling = settled > 0 && !_store.IsSettled;
             if (settled > 0)
             {
-                _given = default; // There is new space to reclaim.
-                return Step;
+                _reclaimed = default; // There is new space to reclaim.
+                return SweepInterval;
             }
 
             if (floor == _swept)
             {
-                await GiveBackAsync(revision, floor);
-                return Rest;
+                await ReclaimSpaceAsync(revision, floor);
+                return IdleInterval;
             }
         }
 
-        var removed = await Task.Run(() => _store.SweepHistory(most, _stopping.Token));
-        if (removed < most && !_stopping.IsCancellationRequested)
+        var removed = await Task.Run(() => _store.SweepHistory(max, _stopping.Token));
+        if (removed < max && !_stopping.IsCancellationRequested)
         {
             Volatile.Write(ref _swept, floor);
             LogSwept(_logger, floor);
         }
 
-        return Step;
+        return SweepInterval;
     }
 
     /// <summary>Rewrites files in which many rows were removed, unless more are about to be removed.</summary>
@@ -217,53 +217,53 @@ revision = view.Position.Revision;
     {
         if (_isSettling)
         {
-            return Rest;
+            return IdleInterval;
         }
 
-        var begun = _time.GetTimestamp();
+        var startedAt = _time.GetTimestamp();
         var isDone = await Task.Run(
-            () => _store.Tidy(() => _room?.Invoke() is { } room ? room.Free - room.Reserve : long.MaxValue));
-        var pause = isDone ? _time.GetElapsedTime(begun) * RestAfterTidying : Rest;
-        return TimeSpan.FromTicks(Math.Clamp(pause.Ticks, Rest.Ticks, Again.Ticks));
+            () => _store.Tidy(() => _readSpace?.Invoke() is { } room ? room.Free - room.Reserve : long.MaxValue));
+        var pause = isDone ? _time.GetElapsedTime(startedAt) * TidyPauseFactor : IdleInterval;
+        return TimeSpan.FromTicks(Math.Clamp(pause.Ticks, IdleInterval.Ticks, ReclaimInterval.Ticks));
     }
 
     /// <summary>Reclaims disk space, once everything that can be removed is removed.</summary>
-    private async ValueTask GiveBackAsync(long revision, long floor)
+    private async ValueTask ReclaimSpaceAsync(long revision, long floor)
     {
-        if (_room is not { } room || _given == (revision, floor) || _time.GetElapsedTime(_givenAt) < _pause)
+        if (_readSpace is not { } room || _reclaimed == (revision, floor) || _time.GetElapsedTime(_reclaimedAt) < _pause)
         {
             return; // Regardless of the free space, so the disk need not be checked.
         }
 
         var isLow = room().IsLow;
-        if (_time.GetElapsedTime(_givenAt) < (isLow ? _pause : Again)
-            || (isLow ? _given == (revision, floor) : _given.Floor == floor))
+        if (_time.GetElapsedTime(_reclaimedAt) < (isLow ? _pause : ReclaimInterval)
+            || (isLow ? _reclaimed == (revision, floor) : _reclaimed.Floor == floor))
         {
             return;
         }
 
         var before = room().Free;
-        bool GiveBack() => _store.GiveBack(() => room().Free, all: isLow, _stopping.Token);
-        if (await Task.Run(() => _budget.TryGiveBack(GiveBack)) is not { } whole)
+        bool Reclaim() => _store.ReclaimSpace(() => room().Free, all: isLow, _stopping.Token);
+        if (await Task.Run(() => _budget.TryReclaim(Reclaim)) is not { } isComplete)
         {
             return;
         }
 
-        _givenAt = _time.GetTimestamp();
-        _given = whole ? (revision, floor) : default;
+        _reclaimedAt = _time.GetTimestamp();
+        _reclaimed = isComplete ? (revision, floor) : default;
         // A failed attempt still costs reading the data, so back off.
-        _pause = whole ? AgainWhenLow : Backoff.Next(_pause, Again);
-        if (isLow && whole)
+        _pause = isComplete ? LowDiskReclaimInterval : Backoff.Next(_pause, ReclaimInterval);
+        if (isLow && isComplete)
         {
             LogGivenBack(_logger, before, room().Free);
         }
 
-        if (isLow && !whole && !_toldTooLittle)
+        if (isLow && !isComplete && !_hasWarnedIncomplete)
         {
             LogTooLittle(_logger, room().Free);
         }
 
-        _toldTooLittle = !whole;
+        _hasWarnedIncomplete = !isComplete;
     }
 
     [LoggerMessage(1403, LogLevel.Information, "rewrote what was removed, since the disk is low: {Before} bytes were left, {After} are now")]

@@ -6,8 +6,8 @@ namespace RaftCluster.Node.Operations.Supervision;
 
 /// <summary>The result of one readiness check.</summary>
 /// <param name="Name">Its name.</param>
-/// <param name="Wrong">Why it fails; null if it passes.</param>
-internal readonly record struct Check(string Name, string? Wrong);
+/// <param name="Error">Why it fails; null if it passes.</param>
+internal readonly record struct Check(string Name, string? Error);
 
 /// <summary>Runs the readiness checks behind <c>/readyz</c>, which decide whether the node can serve.</summary>
 /// <param name="consensus">Provides the leader and the commit index.</param>
@@ -17,17 +17,17 @@ internal readonly record struct Check(string Name, string? Wrong);
 internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func<string?> checkWritable, TimeProvider time)
 {
     /// <summary>How many committed entries may be unapplied on a ready node: a fraction of a second's work.</summary>
-    private const long Reach = 10_000;
+    private const long MaxApplyLag = 10_000;
 
     /// <summary>How long the result of the disk probe is cached.</summary>
-    private static readonly TimeSpan _writableFor = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _probeCacheTime = TimeSpan.FromSeconds(1);
 
     /// <summary>After this time without a response, the disk counts as hung, rather than the machine as busy.</summary>
     internal static readonly TimeSpan HangsAfter = TimeSpan.FromSeconds(3);
 
-    private readonly Lock _trying = new();
-    private Task<string?>? _try;
-    private long _triedAt;
+    private readonly Lock _probeLock = new();
+    private Task<string?>? _probe;
+    private long _probedAt;
     private string? _notWritable;
 
     /// <summary>How long the caller that starts a disk probe waits for it.</summary>
@@ -45,7 +45,7 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
     /// Counts the tables without a leader whose local replica is being filled; null if there is no table without a
     /// leader.
     /// </summary>
-    public Func<int?> IncompleteCopies { get; init; } = static () => null;
+    public Func<int?> IncompleteReplicas { get; init; } = static () => null;
 
     /// <summary>Whether this node's disk is low. Its replica then accepts no rows.</summary>
     public Func<bool> IsDiskLow { get; init; } = static () => false;
@@ -59,8 +59,8 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
     public Check[] LeaderlessChecks() => Array.FindAll(Checks(), check => check.Name is not ("leader" or "applied"));
 
     /// <summary>The checks that must pass for this node to serve.</summary>
-    /// <param name="triesDisk">Whether the check <c>store</c> writes to the disk. Otherwise it passes.</param>
-    public Check[] Checks(bool triesDisk = true)
+    /// <param name="probesDisk">Whether the check <c>store</c> writes to the disk. Otherwise it passes.</param>
+    public Check[] Checks(bool probesDisk = true)
     {
         var status = consensus.Status;
         var applied = Math.Max(status.AppliedIndex, store.Applied.Index);
@@ -79,17 +79,17 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
                 : null),
             new("drained", status.IsDrained ? "this node is drained for maintenance" : null),
             new("applied", WhyBehind(behind, snapshot?.Index > applied ? snapshot : null)),
-            new("store", triesDisk ? Writable() : null),
+            new("store", probesDisk ? ProbeDisk() : null),
             // This must come after "rebuilt", because only a node that has caught up knows all tables.
-            .. IncompleteCopies() is { } incomplete ? [new("copies", WhyUnfilled(incomplete))] : Array.Empty<Check>(),
+            .. IncompleteReplicas() is { } incomplete ? [new("copies", WhyUnfilled(incomplete))] : Array.Empty<Check>(),
         ];
     }
 
     private static string? WhyBehind(long entries, SnapshotProgress? awaited) => awaited switch
     {
-        { LacksRoom: true } => "this node needs a snapshot of the leader's rows, and its disk has no space for it",
+        { LacksSpace: true } => "this node needs a snapshot of the leader's rows, and its disk has no space for it",
         not null => "this node needs a snapshot of the leader's rows",
-        _ => entries > Reach ? $"{entries} committed entries are not applied yet" : null,
+        _ => entries > MaxApplyLag ? $"{entries} committed entries are not applied yet" : null,
     };
 
     private string? WhyUnfilled(int tables)
@@ -106,30 +106,30 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
     }
 
     /// <summary>
-    /// Why the disk is not writable; null if it is. The result is cached for <see cref="_writableFor"/>. Only one probe
+    /// Why the disk is not writable; null if it is. The result is cached for <see cref="_probeCacheTime"/>. Only one probe
     /// runs at a time, so a hung disk blocks just one thread, and is reported.
     /// </summary>
-    private string? Writable()
+    private string? ProbeDisk()
     {
-        Task<string?>? begun = null;
-        lock (_trying)
+        Task<string?>? started = null;
+        lock (_probeLock)
         {
-            if (_try is null || (_try.IsCompleted && time.GetElapsedTime(_triedAt) >= _writableFor))
+            if (_probe is null || (_probe.IsCompleted && time.GetElapsedTime(_probedAt) >= _probeCacheTime))
             {
-                _triedAt = time.GetTimestamp();
-                _try = begun = Task.Run(checkWritable);
+                _probedAt = time.GetTimestamp();
+                _probe = started = Task.Run(checkWritable);
             }
         }
 
         // A healthy disk responds at once. Until it does, callers get the previous result.
-        begun?.Wait(TimeLimit);
-        lock (_trying)
+        started?.Wait(TimeLimit);
+        lock (_probeLock)
         {
-            if (_try.IsCompleted)
+            if (_probe.IsCompleted)
             {
-                _notWritable = _try.GetAwaiter().GetResult() is { } wrong ? $"not writable: {wrong}" : null;
+                _notWritable = _probe.GetAwaiter().GetResult() is { } error ? $"not writable: {error}" : null;
             }
-            else if (time.GetElapsedTime(_triedAt) is var since && since >= HangsAfter)
+            else if (time.GetElapsedTime(_probedAt) is var since && since >= HangsAfter)
             {
                 _notWritable = string.Create(CultureInfo.InvariantCulture, $"the disk has not responded for {since.TotalSeconds:0} s");
             }

@@ -25,33 +25,33 @@ internal static class HealthCommand
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(5);
 
     /// <summary>Runs the command.</summary>
-    /// <param name="words">The arguments after <c>health</c>.</param>
+    /// <param name="arguments">The arguments after <c>health</c>.</param>
     /// <param name="environment">The environment's variables.</param>
     /// <param name="output">Standard output.</param>
     /// <param name="error">Standard error.</param>
     /// <returns><see cref="ExitCode.Ok"/>, <see cref="ExitCode.Usage"/>, or 1.</returns>
     public static async Task<int> RunAsync(
-        string[] words, System.Collections.IDictionary environment, TextWriter output, TextWriter error)
+        string[] arguments, System.Collections.IDictionary environment, TextWriter output, TextWriter error)
     {
-        var ready = words.Contains("--ready");
-        switch (OptionReader.Read([.. words.Where(word => word != "--ready")], environment))
+        var ready = arguments.Contains("--ready");
+        switch (OptionReader.Read([.. arguments.Where(argument => argument != "--ready")], environment))
         {
-            case OptionsRead.Sound sound when NodeSecurity.Open(sound.Options.Tls, sound.Options.AdminTokenFile, TimeProvider.System, NullLogger.Instance, out var security) is var fault:
+            case OptionsRead.Sound valid when NodeSecurity.Open(valid.Options.Tls, valid.Options.AdminTokenFile, TimeProvider.System, NullLogger.Instance, out var security) is var fault:
                 if (fault is not null)
                 {
                     await error.WriteLineAsync($"raftcluster-node: {fault.Message}");
                     return fault.Code;
                 }
 
-                using (var probe = new HealthProbe(sound.Options with { Security = security }, _timeLimit))
+                using (var probe = new HealthProbe(valid.Options with { Security = security }, _timeLimit))
                 {
-                    var answer = await probe.AskAsync(ready ? HealthProbe.Ready : HealthProbe.Live, CancellationToken.None);
-                    await (answer.Passed ? output : error).WriteLineAsync(answer.Text);
-                    return answer.Passed ? ExitCode.Ok : ExitCode.Internal;
+                    var response = await probe.CheckAsync(ready ? HealthProbe.Ready : HealthProbe.Live, CancellationToken.None);
+                    await (response.Passed ? output : error).WriteLineAsync(response.Text);
+                    return response.Passed ? ExitCode.Ok : ExitCode.Internal;
                 }
 
-            case OptionsRead.Faulty faulty:
-                foreach (var fault in faulty.Faults)
+            case OptionsRead.Faulty invalid:
+                foreach (var fault in invalid.Errors)
                 {
                     await error.WriteLineAsync($"raftcluster-node: {fault}");
                 }

@@ -33,16 +33,16 @@ internal sealed class HealthProbe : IDisposable
     /// <param name="path">One of <see cref="Live"/> and <see cref="Ready"/>.</param>
     /// <param name="token">Cancels the request.</param>
     /// <exception cref="OperationCanceledException"><paramref name="token"/> was cancelled.</exception>
-    public async Task<HealthAnswer> AskAsync(string path, CancellationToken token)
+    public async Task<HealthAnswer> CheckAsync(string path, CancellationToken token)
     {
         try
         {
-            using var answer = await _http.GetAsync(path, token);
-            return new HealthAnswer(answer.IsSuccessStatusCode, (await answer.Content.ReadAsStringAsync(token)).TrimEnd());
+            using var response = await _http.GetAsync(path, token);
+            return new HealthAnswer(response.IsSuccessStatusCode, (await response.Content.ReadAsStringAsync(token)).TrimEnd());
         }
-        catch (Exception none) when (none is HttpRequestException or OperationCanceledException && !token.IsCancellationRequested)
+        catch (Exception failure) when (failure is HttpRequestException or OperationCanceledException && !token.IsCancellationRequested)
         {
-            return new HealthAnswer(false, $"{_http.BaseAddress!.GetLeftPart(UriPartial.Authority)} does not respond: {none.Message}");
+            return new HealthAnswer(false, $"{_http.BaseAddress!.GetLeftPart(UriPartial.Authority)} does not respond: {failure.Message}");
         }
     }
 
@@ -65,8 +65,8 @@ internal sealed class HealthProbe : IDisposable
     /// </summary>
     internal static Uri UrlOf(IPEndPoint listens)
     {
-        var at = listens.Address;
-        at = at.Equals(IPAddress.Any) ? IPAddress.Loopback : at.Equals(IPAddress.IPv6Any) ? IPAddress.IPv6Loopback : at;
-        return new Uri($"http://{new IPEndPoint(at, listens.Port)}");
+        var address = listens.Address;
+        address = address.Equals(IPAddress.Any) ? IPAddress.Loopback : address.Equals(IPAddress.IPv6Any) ? IPAddress.IPv6Loopback : address;
+        return new Uri($"http://{new IPEndPoint(address, listens.Port)}");
     }
 }

@@ -14,7 +14,7 @@ internal sealed partial class Supervisor(ILogger log)
     private readonly SystemdNotifier _notifier = new();
 
     /// <summary>Whether a service manager expects notifications.</summary>
-    public bool Listens => _notifier.IsEnabled;
+    public bool IsEnabled => _notifier.IsEnabled;
 
     /// <summary>
     /// The time without a heartbeat after which systemd kills this process; null if there is no watchdog.
@@ -23,16 +23,16 @@ internal sealed partial class Supervisor(ILogger log)
         Environment.GetEnvironmentVariable("WATCHDOG_USEC"), Environment.GetEnvironmentVariable("WATCHDOG_PID"), Environment.ProcessId);
 
     /// <summary>Sets the status text that <c>systemctl status</c> shows.</summary>
-    public void Say(string status) => Tell($"STATUS={status}");
+    public void SetStatus(string status) => Notify($"STATUS={status}");
 
     /// <summary>Reports that the node is serving.</summary>
-    public void Ready(string status) => Tell($"READY=1\nSTATUS={status}");
+    public void Ready(string status) => Notify($"READY=1\nSTATUS={status}");
 
     /// <summary>Sends a watchdog heartbeat.</summary>
-    public void Live(string status) => Tell($"WATCHDOG=1\nSTATUS={status}");
+    public void Heartbeat(string status) => Notify($"WATCHDOG=1\nSTATUS={status}");
 
     /// <summary>Reports that the node is stopping.</summary>
-    public void Stopping(string status) => Tell($"STOPPING=1\nSTATUS={status}");
+    public void Stopping(string status) => Notify($"STOPPING=1\nSTATUS={status}");
 
     /// <summary>Parses systemd's watchdog variables.</summary>
     /// <param name="microseconds">The variable <c>WATCHDOG_USEC</c>.</param>
@@ -47,21 +47,21 @@ internal sealed partial class Supervisor(ILogger log)
             ? TimeSpan.FromMicroseconds(timeout)
             : null;
 
-    private void Tell(string news)
+    private void Notify(string state)
     {
-        if (!Listens)
+        if (!IsEnabled)
         {
             return;
         }
 
         try
         {
-            _notifier.Notify(new ServiceState(news));
+            _notifier.Notify(new ServiceState(state));
         }
-        catch (SocketException deaf)
+        catch (SocketException failure)
         {
             // Only log it. The service manager acts on missing notifications, and a serving node has no reason to exit.
-            LogDeaf(log, deaf.Message);
+            LogDeaf(log, failure.Message);
         }
     }
 

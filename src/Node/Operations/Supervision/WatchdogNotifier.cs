@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Operations.Supervision;
 internal sealed partial class WatchdogNotifier : IAsyncDisposable
 {
     /// <summary>How often the status text is updated if there is no watchdog.</summary>
-    private static readonly TimeSpan _unhurried = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _statusInterval = TimeSpan.FromSeconds(5);
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
@@ -39,7 +39,7 @@ internal sealed partial class WatchdogNotifier : IAsyncDisposable
     /// <summary>Describes the node's state in one line.</summary>
     internal static string Describe(NodeOptions options, ConsensusStatus status)
     {
-        var does = status switch
+        var activity = status switch
         {
             { RebuildReason: not null } => "is being rebuilt from the others",
             { Role: Role.Leader } => "leads",
@@ -48,31 +48,31 @@ internal sealed partial class WatchdogNotifier : IAsyncDisposable
         };
         return string.Create(
             CultureInfo.InvariantCulture,
-            $"{options.Node} serves {Addresses.Show(options.Http)}, {does}, term {status.Term}{(status.IsDrained ? ", drained" : "")}");
+            $"{options.Node} serves {Addresses.Format(options.Http)}, {activity}, term {status.Term}{(status.IsDrained ? ", drained" : "")}");
     }
 
     private async Task RunAsync(NodeOptions options, Supervisor supervisor, IClusterStatus consensus, TimeProvider time, ILogger log)
     {
-        if (!supervisor.Listens)
+        if (!supervisor.IsEnabled)
         {
             return;
         }
 
         // A third of the timeout, so that one heartbeat may be late.
-        var every = Supervisor.WatchdogTimeout / 3 ?? _unhurried;
-        using var probe = new HealthProbe(options, every);
-        using var turns = new PeriodicTimer(every, time);
+        var interval = Supervisor.WatchdogTimeout / 3 ?? _statusInterval;
+        using var probe = new HealthProbe(options, interval);
+        using var timer = new PeriodicTimer(interval, time);
         try
         {
-            while (await turns.WaitForNextTickAsync(_stopping.Token))
+            while (await timer.WaitForNextTickAsync(_stopping.Token))
             {
-                if ((await probe.AskAsync(HealthProbe.Live, _stopping.Token)) is { Passed: false } no)
+                if ((await probe.CheckAsync(HealthProbe.Live, _stopping.Token)) is { Passed: false } failed)
                 {
-                    LogNoAnswer(log, options.Node, OneLine.Of(no.Text));
+                    LogNoAnswer(log, options.Node, OneLine.Of(failed.Text));
                     continue;
                 }
 
-                supervisor.Live(Describe(options, consensus.Status));
+                supervisor.Heartbeat(Describe(options, consensus.Status));
             }
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)

@@ -20,7 +20,7 @@ internal sealed class MemoryBudget
     public const string Anonymous = "";
 
     /// <summary>A reservation up to this size may use the part of a pool that large ones must leave.</summary>
-    public const int Small = 64 << 10;
+    public const int MaxSmallSize = 64 << 10;
 
     /// <summary>One lock for a whole tree. Short requests reserve nothing, so they never take it.</summary>
     private readonly Lock _gate;
@@ -63,7 +63,7 @@ internal sealed class MemoryBudget
     public long Maximum { get; }
 
     /// <summary>While at least this much remains available, a token may hold more than its share.</summary>
-    public long Plenty { get; private init; } = long.MaxValue;
+    public long ShareWaiverThreshold { get; private init; } = long.MaxValue;
 
     /// <summary>
     /// The effective maximum, which is lower than <see cref="Maximum"/> if the root can't lend that much.
@@ -98,16 +98,16 @@ internal sealed class MemoryBudget
     }
 
     /// <summary>Whether large reservations get nothing more.</summary>
-    public bool IsFull => Available <= KeptForSmall;
+    public bool IsFull => Available <= SmallReserve;
 
     /// <summary>Whether a reservation is waiting in its queue.</summary>
     public bool HasWaiters => _waiters.Count > 0;
 
     /// <summary>The amount that large reservations must leave free, so that small ones still succeed.</summary>
-    public long KeptForSmall => Unit == BudgetUnit.Bytes ? Guaranteed / 4 : 0;
+    public long SmallReserve => Unit == BudgetUnit.Bytes ? Guaranteed / 4 : 0;
 
     /// <summary>Adds a pool to a root, before anything is reserved.</summary>
-    public MemoryBudget AddPool(string name, long guaranteed, long maximum, long plenty = long.MaxValue)
+    public MemoryBudget AddPool(string name, long guaranteed, long maximum, long shareWaiverThreshold = long.MaxValue)
     {
         guaranteed = Math.Min(guaranteed, maximum);
         if (_root is not null || _promised + guaranteed > Maximum)
@@ -115,14 +115,14 @@ internal sealed class MemoryBudget
             throw new InvalidOperationException($"{Name} can't guarantee {guaranteed} to {name}");
         }
 
-        var pool = new MemoryBudget(this, name, guaranteed, maximum, Unit) { Plenty = plenty };
+        var pool = new MemoryBudget(this, name, guaranteed, maximum, Unit) { ShareWaiverThreshold = shareWaiverThreshold };
         _promised += guaranteed;
         _pools.Add(pool);
         return pool;
     }
 
     /// <summary>The largest reservation that an owner gets from an empty tree without overdrawing it.</summary>
-    public long LargestFor(string? owner) => Math.Min(Limit - KeptForSmall, Limit / (1 + WeightOf(owner)));
+    public long LargestFor(string? owner) => Math.Min(Limit - SmallReserve, Limit / (1 + WeightOf(owner)));
 
     /// <summary>Creates an empty reservation, which can grow.</summary>
     /// <param name="owner">Whose share it counts against; null for no limit but the pool's.</param>
@@ -152,7 +152,7 @@ internal sealed class MemoryBudget
     {
         lock (_gate)
         {
-            var fits = Judge(owner, 0, amount, Admission.OrAlone) == Verdict.Fits;
+            var fits = CheckAdmission(owner, 0, amount, Admission.OrAlone) == Verdict.Fits;
             _rejected += fits ? 0 : 1;
             return fits;
         }
@@ -161,24 +161,24 @@ internal sealed class MemoryBudget
     /// <summary>Sets the size of a reservation. Shrinking always succeeds.</summary>
     internal bool TryResize(Reservation reservation, long amount, Admission admission)
     {
-        long more;
+        long delta;
         lock (_gate)
         {
-            more = amount - reservation.Amount;
-            if (more > 0 && Judge(reservation.Owner, reservation.Amount, amount, admission) != Verdict.Fits)
+            delta = amount - reservation.Amount;
+            if (delta > 0 && CheckAdmission(reservation.Owner, reservation.Amount, amount, admission) != Verdict.Fits)
             {
                 _rejected++;
                 return false;
             }
 
             Set(reservation, amount);
-            if (more < 0)
+            if (delta < 0)
             {
                 GrantWaiters();
             }
         }
 
-        CollectIfNeeded(more);
+        CollectIfNeeded(delta);
         return true;
     }
 
@@ -210,46 +210,46 @@ internal sealed class MemoryBudget
         _ => 1,
     };
 
-    private Verdict Judge(string? owner, long held, long amount, Admission admission)
+    private Verdict CheckAdmission(string? owner, long current, long amount, Admission admission)
     {
-        if (admission == Admission.Always || amount <= held)
+        if (admission == Admission.Always || amount <= current)
         {
             return Verdict.Fits;
         }
 
-        var left = Available - (amount - held);
+        var remaining = Available - (amount - current);
         var mayGoAlone = admission == Admission.OrAlone && owner != Anonymous;
         if (owner is not null)
         {
             // The owner's share does not apply to its only reservation, if that is small, counts files or may go alone,
             // nor while the pool has plenty left.
-            var others = _owners.GetValueOrDefault(owner) - held;
-            var isFirst = others == 0 && (mayGoAlone || Unit == BudgetUnit.Files || amount <= Small);
-            var isPlenty = owner != Anonymous && left >= Plenty;
-            if (!isFirst && !isPlenty && (others + amount) * WeightOf(owner) > left)
+            var others = _owners.GetValueOrDefault(owner) - current;
+            var isFirst = others == 0 && (mayGoAlone || Unit == BudgetUnit.Files || amount <= MaxSmallSize);
+            var isShareWaived = owner != Anonymous && remaining >= ShareWaiverThreshold;
+            if (!isFirst && !isShareWaived && (others + amount) * WeightOf(owner) > remaining)
             {
                 return Verdict.BeyondOwner;
             }
         }
 
-        var fits = left >= (amount > Small ? KeptForSmall : 0);
-        return fits || (mayGoAlone && _used - held <= KeptForSmall) ? Verdict.Fits : Verdict.BeyondPool;
+        var fits = remaining >= (amount > MaxSmallSize ? SmallReserve : 0);
+        return fits || (mayGoAlone && _used - current <= SmallReserve) ? Verdict.Fits : Verdict.BeyondPool;
     }
 
     private void Set(Reservation reservation, long amount)
     {
-        var more = amount - reservation.Amount;
+        var delta = amount - reservation.Amount;
         reservation.Amount = amount;
         if (_root is not null)
         {
-            _root._promised += Math.Max(_used + more, Guaranteed) - Math.Max(_used, Guaranteed);
-            _root._used += more;
+            _root._promised += Math.Max(_used + delta, Guaranteed) - Math.Max(_used, Guaranteed);
+            _root._used += delta;
         }
 
-        _used += more;
+        _used += delta;
         if (reservation.Owner is { } owner)
         {
-            var total = _owners.GetValueOrDefault(owner) + more;
+            var total = _owners.GetValueOrDefault(owner) + delta;
             _owners[owner] = total;
             if (total == 0)
             {
@@ -263,17 +263,17 @@ internal sealed class MemoryBudget
     /// </summary>
     private void GrantWaiters()
     {
-        GrantOwnWaiters();
+        GrantLocalWaiters();
         if (_root is not null)
         {
             foreach (var pool in _root._pools)
             {
-                pool.GrantOwnWaiters();
+                pool.GrantLocalWaiters();
             }
         }
     }
 
-    private void GrantOwnWaiters()
+    private void GrantLocalWaiters()
     {
         // Large waiters are granted in order, or the largest would starve. A waiter that only exceeds its owner's share
         // does not block the others.
@@ -283,9 +283,9 @@ internal sealed class MemoryBudget
         {
             var next = node.Next;
             var (reservation, amount) = node.Value;
-            if (!isBlocked || amount <= Small)
+            if (!isBlocked || amount <= MaxSmallSize)
             {
-                var verdict = Judge(reservation.Owner, reservation.Amount, amount, Admission.OrAlone);
+                var verdict = CheckAdmission(reservation.Owner, reservation.Amount, amount, Admission.OrAlone);
                 isBlocked |= verdict == Verdict.BeyondPool;
                 if (verdict == Verdict.Fits)
                 {
@@ -308,16 +308,16 @@ internal sealed class MemoryBudget
                 _waiters.Remove(waiter);
                 _rejected++;
                 waiter.Value.Granted.SetCanceled(cancellation);
-                GrantOwnWaiters();
+                GrantLocalWaiters();
             }
         }
     }
 
-    private void CollectIfNeeded(long more)
+    private void CollectIfNeeded(long delta)
     {
         if (Unit == BudgetUnit.Bytes)
         {
-            MemoryReturn.WhenNearLimit(more);
+            MemoryReturn.CollectIfNearLimit(delta);
         }
     }
 

@@ -12,7 +12,7 @@ internal sealed class NodeBudgets
     public const int ConnectionBytes = 24 << 10;
 
     private const long MiB = 1 << 20;
-    private const int SmallestCrowd = 16;
+    private const int MinCrowdThreshold = 16;
 
     /// <summary>
     /// Guaranteed shares are specified in this many parts of the root. About half of them are promised to pools.
@@ -59,18 +59,18 @@ internal sealed class NodeBudgets
 
         // Both pools of client sockets borrow from one amount, so together they leave slots free for new connections.
         var reserve = clientConnections / 32;
-        var held = clientConnections - (2 * reserve);
-        Crowd = Math.Max(SmallestCrowd, Math.Min(reserve, Connections.Guaranteed / ConnectionBytes / 4));
-        var busy = Math.Max(1, Math.Min(held - Crowd, BusyConnections.Maximum / ConnectionBytes));
+        var shared = clientConnections - (2 * reserve);
+        CrowdThreshold = Math.Max(MinCrowdThreshold, Math.Min(reserve, Connections.Guaranteed / ConnectionBytes / 4));
+        var busy = Math.Max(1, Math.Min(shared - CrowdThreshold, BusyConnections.Maximum / ConnectionBytes));
 
         // An application with one token may use nearly all sockets. Every caller needs busy sockets, so more of those
         // are kept free.
-        Files = new MemoryBudget("files", held + outgoing, BudgetUnit.Files);
-        ClientSockets = Files.AddPool("client-sockets", reserve, held, plenty: Math.Max(1, held / 64));
-        BusySockets = Files.AddPool("busy-sockets", reserve, busy, plenty: Math.Max(1, busy / 8));
+        Files = new MemoryBudget("files", shared + outgoing, BudgetUnit.Files);
+        ClientSockets = Files.AddPool("client-sockets", reserve, shared, shareWaiverThreshold: Math.Max(1, shared / 64));
+        BusySockets = Files.AddPool("busy-sockets", reserve, busy, shareWaiverThreshold: Math.Max(1, busy / 8));
         WebhookSockets = Files.AddPool("webhook-sockets", outgoing / 2, outgoing / 2);
         ForwardingSockets = Files.AddPool(
-            "forwarding-sockets", outgoing / 2, outgoing / 2, plenty: Math.Max(1, outgoing / 128));
+            "forwarding-sockets", outgoing / 2, outgoing / 2, shareWaiverThreshold: Math.Max(1, outgoing / 128));
     }
 
     /// <summary>How the heap is divided.</summary>
@@ -137,7 +137,7 @@ internal sealed class NodeBudgets
     public MemoryBudget EditorMessages { get; }
 
     /// <summary>With more client connections than this, busy ones count against their callers' shares.</summary>
-    public long Crowd { get; }
+    public long CrowdThreshold { get; }
 
     /// <summary>The root of all pools of open files.</summary>
     public MemoryBudget Files { get; }

@@ -12,22 +12,22 @@ internal sealed class ResponseSlice(MemoryBudget pool, string? owner) : IDisposa
     /// <summary>
     /// A response up to this length needs no reservation: the fixed charge for each open request covers it.
     /// </summary>
-    public const int Free = 8 << 10;
+    public const int UnchargedBytes = 8 << 10;
 
     /// <summary>The maximum number of bytes that one byte of text takes when escaped in JSON.</summary>
-    public const int Escaped = 6;
+    public const int MaxEscapedBytes = 6;
 
     /// <summary>The reservation grows in steps of this size, rather than for each row.</summary>
     private const int Step = 16 << 10;
 
     private Reservation? _memory;
-    private long _wanted;
+    private long _pendingBytes;
 
     /// <summary>Whether it has reserved something.</summary>
     public bool HoldsMemory => Reserved > 0;
 
     /// <summary>Whether the slice ended before a row, for lack of memory.</summary>
-    public bool LacksMemory => _wanted > 0;
+    public bool LacksMemory => _pendingBytes > 0;
 
     private long Reserved => _memory?.Amount ?? 0;
 
@@ -37,31 +37,31 @@ internal sealed class ResponseSlice(MemoryBudget pool, string? owner) : IDisposa
     /// <returns>False when the slice must end before this row.</returns>
     public bool TryAdd(long unsent, long length)
     {
-        _wanted = TryHold(unsent + length) ? 0 : length;
+        _pendingBytes = TryReserve(unsent + length) ? 0 : length;
         return !LacksMemory;
     }
 
     /// <summary>Shrinks the reservation to at most this many bytes.</summary>
-    public void Keep(long bytes) => _memory?.Resize(bytes > Free ? Math.Min(bytes, Reserved) : 0);
+    public void ShrinkTo(long bytes) => _memory?.Resize(bytes > UnchargedBytes ? Math.Min(bytes, Reserved) : 0);
 
     /// <summary>
     /// Waits for memory for the row that <see cref="TryAdd"/> rejected. Call it after the previous slice was sent.
     /// </summary>
     /// <returns>False if the wait timed out or was cancelled.</returns>
-    public async ValueTask<bool> WaitAsync(TimeSpan longest, TimeProvider time, CancellationToken cancellation)
+    public async ValueTask<bool> WaitAsync(TimeSpan timeout, TimeProvider time, CancellationToken cancellation)
     {
-        var wanted = _wanted;
-        _wanted = 0;
-        if (TryHold(wanted))
+        var pendingBytes = _pendingBytes;
+        _pendingBytes = 0;
+        if (TryReserve(pendingBytes))
         {
             return true;
         }
 
-        using var late = new CancellationTokenSource(longest, time);
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(late.Token, cancellation);
+        using var timer = new CancellationTokenSource(timeout, time);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(timer.Token, cancellation);
         try
         {
-            await _memory!.ResizeAsync(wanted, stop.Token);
+            await _memory!.ResizeAsync(pendingBytes, stop.Token);
             return true;
         }
         catch (OperationCanceledException)
@@ -73,9 +73,9 @@ internal sealed class ResponseSlice(MemoryBudget pool, string? owner) : IDisposa
     /// <inheritdoc/>
     public void Dispose() => _memory?.Dispose();
 
-    private bool TryHold(long bytes)
+    private bool TryReserve(long bytes)
     {
-        if (bytes <= Math.Max(Reserved, Free))
+        if (bytes <= Math.Max(Reserved, UnchargedBytes))
         {
             return true;
         }

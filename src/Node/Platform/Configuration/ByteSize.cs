@@ -7,10 +7,10 @@ namespace RaftCluster.Node.Platform.Configuration;
 public static class ByteSize
 {
     /// <summary>Describes the accepted syntax, for error messages.</summary>
-    public const string Form = Measures.SizeForm;
+    public const string Syntax = Measures.SizeForm;
 
     /// <summary>Formats a size for display, rounded: <c>512 B</c>, <c>1.5 MiB</c>.</summary>
-    public static string Show(long bytes)
+    public static string Format(long bytes)
     {
         string[] units = ["B", "KiB", "MiB", "GiB", "TiB"];
         var size = (double)bytes;

@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Platform.Configuration;
 public sealed class DataFolder : IDisposable
 {
     private const string LockName = "lock";
-    private const string HolderName = "pid";
+    private const string PidFileName = "pid";
     private const string LogName = "log";
 
     /// <summary>The file that records which node and cluster the folder belongs to.</summary>
@@ -21,10 +21,10 @@ public sealed class DataFolder : IDisposable
 
     private NodeIdentity? _identity;
 
-    private DataFolder(string path, FileStream held, NodeIdentity? identity) 
+    private DataFolder(string path, FileStream lockFile, NodeIdentity? identity) 
 {
 Path = path;
-_lock = held;
+_lock = lockFile;
 _identity = identity;
 }
 
@@ -49,27 +49,27 @@ _identity = identity;
     public static StartFault? Open(string path, out DataFolder? folder)
     {
         folder = null;
-        FileStream? held = null;
+        FileStream? lockFile = null;
         var isOpen = false;
         try
         {
             path = System.IO.Path.GetFullPath(path);
             // Create the folder durably. Otherwise a power loss could remove it, and the node's vote with it.
-            var isThere = Directory.Exists(path);
+            var exists = Directory.Exists(path);
             Consensus.Log.Disk.LocalDisk.Instance.CreateFolder(path);
-            if (!isThere)
+            if (!exists)
             {
-                OwnFolder.Keep(path);
+                PrivateFolder.RestrictToOwner(path);
             }
             else if (File.Exists(System.IO.Path.Combine(path, IdentityName)) || !Directory.EnumerateFileSystemEntries(path).Any())
             {
-                isOpen = OwnFolder.StaysOpen(path);
+                isOpen = PrivateFolder.RemainsOpenAfterRestricting(path);
             }
 
-            held = Lock(path);
-            if (held is null)
+            lockFile = Lock(path);
+            if (lockFile is null)
             {
-                return Fault(path, $"is in use by {Holder(path)}");
+                return Fault(path, $"is in use by {DescribeLockHolder(path)}");
             }
 
             NodeIdentity? identity = null;
@@ -90,8 +90,8 @@ _identity = identity;
                 return Fault(path, $"has a damaged {IdentityName}");
             }
 
-            folder = new DataFolder(path, held, identity) { IsOpenToOthers = isOpen };
-            held = null;
+            folder = new DataFolder(path, lockFile, identity) { IsOpenToOthers = isOpen };
+            lockFile = null;
             return null;
         }
         catch (Exception unusable) when (unusable is IOException or UnauthorizedAccessException or NotSupportedException)
@@ -100,7 +100,7 @@ _identity = identity;
         }
         finally
         {
-            held?.Dispose();
+            lockFile?.Dispose();
         }
     }
 
@@ -108,9 +108,9 @@ _identity = identity;
     /// Claims the folder for a node: writes the identity into a new folder, or checks it against the stored one.
     /// </summary>
     /// <param name="identity">The node that is to use it.</param>
-    /// <param name="stated">Which parts of the identity were specified as options.</param>
+    /// <param name="specified">Which parts of the identity were specified as options.</param>
     /// <returns>Why the node must not use the folder; null if it may.</returns>
-    public StartFault? Claim(NodeIdentity identity, StatedOptions stated)
+    public StartFault? Claim(NodeIdentity identity, StatedOptions specified)
     {
         try
         {
@@ -119,14 +119,14 @@ _identity = identity;
                 DurableFile.Replace(System.IO.Path.Combine(Path, IdentityName), identity.ToJson());
                 _identity = identity;
             }
-            else if (identity.ConflictWith(_identity, stated) is { } conflict)
+            else if (identity.ConflictWith(_identity, specified) is { } conflict)
             {
                 return Fault(Path, conflict);
             }
 
             // Write the pid last, so that a rejected folder stays unchanged.
             File.WriteAllText(
-                System.IO.Path.Combine(Path, HolderName), Environment.ProcessId.ToString(CultureInfo.InvariantCulture));
+                System.IO.Path.Combine(Path, PidFileName), Environment.ProcessId.ToString(CultureInfo.InvariantCulture));
             return null;
         }
         catch (Exception unusable) when (unusable is IOException or UnauthorizedAccessException)
@@ -138,10 +138,10 @@ _identity = identity;
     /// <summary>Names the process that has locked a folder, for tools that only read.</summary>
     /// <param name="path">The folder; it may be no data folder at all.</param>
     /// <returns>Text such as <c>process 123</c>; null if the folder is not in use.</returns>
-    public static string? UserOf(string path)
+    public static string? FindLockHolder(string path)
     {
         var file = System.IO.Path.Combine(path, LockName);
-        if (!File.Exists(file) || !File.Exists(System.IO.Path.Combine(path, HolderName)))
+        if (!File.Exists(file) || !File.Exists(System.IO.Path.Combine(path, PidFileName)))
         {
             return null;
         }
@@ -152,9 +152,9 @@ _identity = identity;
             new FileStream(file, FileMode.Open, FileAccess.Read, FileShare.Read).Dispose();
             return null;
         }
-        catch (IOException busy) when (IsTaken(busy))
+        catch (IOException busy) when (IsLockedByOther(busy))
         {
-            return Holder(path);
+            return DescribeLockHolder(path);
         }
     }
 
@@ -167,9 +167,9 @@ _identity = identity;
             File.WriteAllBytes(System.IO.Path.Combine(Path, "probe"), "writable\n"u8);
             return null;
         }
-        catch (Exception refused) when (refused is IOException or UnauthorizedAccessException)
+        catch (Exception rejected) when (rejected is IOException or UnauthorizedAccessException)
         {
-            return OneLine.Of(refused);
+            return OneLine.Of(rejected);
         }
     }
 
@@ -179,7 +179,7 @@ _identity = identity;
         // Release the lock last, because another process may then write its own pid.
         try
         {
-            File.Delete(System.IO.Path.Combine(Path, HolderName));
+            File.Delete(System.IO.Path.Combine(Path, PidFileName));
         }
         catch (Exception left) when (left is IOException or UnauthorizedAccessException)
         {
@@ -198,7 +198,7 @@ _identity = identity;
             // FileShare.None takes an operating system lock, which is released however the process ends.
             return new FileStream(file, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
         }
-        catch (IOException busy) when (IsTaken(busy))
+        catch (IOException busy) when (IsLockedByOther(busy))
         {
             return null;
         }
@@ -208,14 +208,14 @@ _identity = identity;
     /// Whether an exception means that another process holds the lock. Other errors, such as a read-only file system,
     /// are reported as they are.
     /// </summary>
-    private static bool IsTaken(IOException failed) =>
+    private static bool IsLockedByOther(IOException failed) =>
         failed.HResult == (OperatingSystem.IsWindows() ? unchecked((int)0x80070020) : OperatingSystem.IsLinux() ? 11 : 35);
 
-    private static string Holder(string path)
+    private static string DescribeLockHolder(string path)
     {
         try
         {
-            var holder = File.ReadAllText(System.IO.Path.Combine(path, HolderName)).Trim();
+            var holder = File.ReadAllText(System.IO.Path.Combine(path, PidFileName)).Trim();
             return holder.Length > 0 ? $"process {holder}" : "another process";
         }
         catch (Exception unread) when (unread is IOException or UnauthorizedAccessException)

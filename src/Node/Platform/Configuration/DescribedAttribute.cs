@@ -26,5 +26,5 @@ internal sealed class DescribedAttribute(string? text = null) : Attribute
     public int HexDigits { get; set; }
 
     /// <summary>The minimum value of a number; negative for no bound.</summary>
-    public int Least { get; set; } = -1;
+    public int Minimum { get; set; } = -1;
 }

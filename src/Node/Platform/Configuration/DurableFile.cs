@@ -14,14 +14,14 @@ internal static partial class DurableFile
     /// <exception cref="UnauthorizedAccessException">The folder may not be written.</exception>
     public static void Replace(string path, ReadOnlySpan<byte> content)
     {
-        var aside = path + ".new";
-        using (var file = File.OpenHandle(aside, FileMode.Create, FileAccess.Write, FileShare.None))
+        var temporary = path + ".new";
+        using (var file = File.OpenHandle(temporary, FileMode.Create, FileAccess.Write, FileShare.None))
         {
             RandomAccess.Write(file, content, 0);
-            FileSync.Sync(file, aside);
+            FileSync.Sync(file, temporary);
         }
 
-        File.Move(aside, path, overwrite: true);
+        File.Move(temporary, path, overwrite: true);
         SyncFolder(Path.GetDirectoryName(Path.GetFullPath(path))!);
     }
 

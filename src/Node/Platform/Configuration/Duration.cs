@@ -10,12 +10,12 @@ namespace RaftCluster.Node.Platform.Configuration;
 public static class Duration
 {
     /// <summary>Describes the accepted syntax, for error messages.</summary>
-    public const string Form = Measures.TimeForm;
+    public const string Syntax = Measures.TimeForm;
 
-    private static readonly TimeSpan _longest = TimeSpan.FromDays(365);
+    private static readonly TimeSpan _max = TimeSpan.FromDays(365);
 
     /// <summary>Reads a duration of at most a year.</summary>
-    public static bool TryParse(ReadOnlySpan<char> text, out TimeSpan duration) => Measures.TryReadTime(text, out duration) && duration <= _longest;
+    public static bool TryParse(ReadOnlySpan<char> text, out TimeSpan duration) => Measures.TryReadTime(text, out duration) && duration <= _max;
 
     /// <summary>The shortest form that <see cref="TryParse"/> reads back as the same whole milliseconds.</summary>
     public static string Format(TimeSpan duration)

@@ -6,25 +6,25 @@ namespace RaftCluster.Node.Platform.Configuration;
 /// <summary>Reads a list of members: <c>n1=http://127.0.0.1:8001/127.0.0.1:7001,n2=…</c>.</summary>
 internal static class MemberList
 {
-    private const string Form =
+    private const string Syntax =
         "a member is ID=http://HOST:PORT/HOST:PORT, its HTTP API before the slash and its peer address after it";
 
     /// <param name="text">The list.</param>
-    /// <param name="fault">Called with each validation error.</param>
+    /// <param name="reportError">Called with each validation error.</param>
     /// <returns>The valid members, ordered by id.</returns>
-    public static ImmutableArray<Member> Read(string text, Action<string> fault)
+    public static ImmutableArray<Member> Read(string text, Action<string> reportError)
     {
         var members = new List<Member>();
         foreach (var item in text.Split(',', StringSplitOptions.TrimEntries))
         {
-            if (ReadOne(item, fault) is not { } member)
+            if (ReadOne(item, reportError) is not { } member)
             {
                 continue;
             }
 
             if (members.Find(other => Collides(other, member)) is { } other)
             {
-                fault($"has '{Addresses.Show(member)}' beside '{Addresses.Show(other)}': ids and addresses must differ");
+                reportError($"has '{Addresses.Format(member)}' beside '{Addresses.Format(other)}': ids and addresses must differ");
                 continue;
             }
 
@@ -34,27 +34,27 @@ internal static class MemberList
         return [.. members.OrderBy(member => member.Id, StringComparer.Ordinal)];
     }
 
-    private static Member? ReadOne(string item, Action<string> fault)
+    private static Member? ReadOne(string item, Action<string> reportError)
     {
-        var assigned = item.IndexOf('=', StringComparison.Ordinal);
+        var equalsSign = item.IndexOf('=', StringComparison.Ordinal);
         var slash = item.LastIndexOf('/');
-        if (assigned < 1 || slash < assigned)
+        if (equalsSign < 1 || slash < equalsSign)
         {
-            fault($"'{item}': {Form}");
+            reportError($"'{item}': {Syntax}");
             return null;
         }
 
-        var id = item[..assigned];
-var url = item[(assigned + 1)..slash];
+        var id = item[..equalsSign];
+var url = item[(equalsSign + 1)..slash];
 var peer = item[(slash + 1)..];
-        var wrong = NodeName.IsValid(id) ? null : $"'{id}' is not a valid name: {NodeName.Form}";
+        var error = NodeName.IsValid(id) ? null : $"'{id}' is not a valid name: {NodeName.Form}";
         Uri? readUrl = null;
         PeerAddress? readPeer = null;
-        wrong ??= Addresses.ReadUrl(url, out readUrl) is { } badUrl ? $"'{url}' {badUrl}" : null;
-        wrong ??= Addresses.ReadPeer(peer, out readPeer) is { } badPeer ? $"'{peer}' {badPeer}" : null;
-        if (wrong is not null)
+        error ??= Addresses.ReadUrl(url, out readUrl) is { } badUrl ? $"'{url}' {badUrl}" : null;
+        error ??= Addresses.ReadPeer(peer, out readPeer) is { } badPeer ? $"'{peer}' {badPeer}" : null;
+        if (error is not null)
         {
-            fault($"'{item}': {wrong}");
+            reportError($"'{item}': {error}");
             return null;
         }
 

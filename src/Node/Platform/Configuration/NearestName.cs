@@ -3,7 +3,7 @@ namespace RaftCluster.Node.Platform.Configuration;
 /// <summary>Suggests the known name that a user probably meant by a misspelled one, for error messages.</summary>
 internal static class NearestName
 {
-    private const int LeastShort = 3;
+    private const int MinPrefixLength = 3;
 
     /// <summary>
     /// The known name with the fewest edits to <paramref name="written"/>; null when none is similar enough.
@@ -11,9 +11,9 @@ internal static class NearestName
     public static string? Of(string written, IEnumerable<string> known)
     {
         // If the text starts with a known name, the user probably spelled out an abbreviation.
-        if (known.Where(name => name.Length >= LeastShort && written.StartsWith(name, StringComparison.OrdinalIgnoreCase)).MaxBy(name => name.Length) is { } begun)
+        if (known.Where(name => name.Length >= MinPrefixLength && written.StartsWith(name, StringComparison.OrdinalIgnoreCase)).MaxBy(name => name.Length) is { } prefix)
         {
-            return begun;
+            return prefix;
         }
 
         if (written.Equals("version", StringComparison.OrdinalIgnoreCase) && !known.Contains("version"))
@@ -29,7 +29,7 @@ internal static class NearestName
         {
             // The difference in length is a lower bound of the distance. Checking it first avoids comparing very long
             // input.
-            if (Math.Abs(written.Length - name.Length) < fewest && Edits(written, name) is var edits && edits < fewest)
+            if (Math.Abs(written.Length - name.Length) < fewest && EditDistance(written, name) is var edits && edits < fewest)
             {
                 nearest = name;
 fewest = edits;
@@ -44,7 +44,7 @@ fewest = edits;
         Of(written, known) is { } name ? $"; did you mean {name}?" : "";
 
     /// <summary>The Levenshtein distance, ignoring case.</summary>
-    private static int Edits(string from, string to)
+    private static int EditDistance(string from, string to)
     {
         var row = new int[to.Length + 1];
         for (var column = 0; column <= to.Length; column++)

@@ -57,27 +57,27 @@ public sealed record NodeIdentity
         ClusterId = options.ClusterId.ToString("x16", CultureInfo.InvariantCulture),
         Epoch = 1,
         Node = options.Node,
-        Http = Addresses.Show(options.Http),
+        Http = Addresses.Format(options.Http),
         Peer = options.Peer.ToString(),
-        Members = [.. options.Members.Select(Addresses.Show)],
+        Members = [.. options.Members.Select(Addresses.Format)],
         MadeWith = EntryCodec.Format,
     };
 
     /// <summary>
-    /// Why a node with this identity must not use a folder that has the identity <paramref name="held"/>; null if it
+    /// Why a node with this identity must not use a folder that has the identity <paramref name="stored"/>; null if it
     /// may.
     /// </summary>
-    /// <param name="held">The identity stored in the folder.</param>
-    /// <param name="stated">
+    /// <param name="stored">The identity stored in the folder.</param>
+    /// <param name="specified">
     /// Which parts of this identity were specified; the others are taken from the folder. Addresses and members may
     /// change.
     /// </param>
-    public string? ConflictWith(NodeIdentity held, StatedOptions stated) => held switch
+    public string? ConflictWith(NodeIdentity stored, StatedOptions specified) => stored switch
     {
-        { Format: not CurrentFormat } => $"is of format {held.Format}; this version reads {CurrentFormat}",
-        _ when stated.Cluster && held.Cluster != Cluster => $"belongs to cluster '{held.Cluster}', not to '{Cluster}'",
-        _ when held.Node != Node => $"belongs to node '{held.Node}', not to '{Node}'",
-        _ when stated.ClusterId && held.ClusterId != ClusterId => $"belongs to cluster {held.ClusterId}, not to {ClusterId}",
+        { Format: not CurrentFormat } => $"is of format {stored.Format}; this version reads {CurrentFormat}",
+        _ when specified.Cluster && stored.Cluster != Cluster => $"belongs to cluster '{stored.Cluster}', not to '{Cluster}'",
+        _ when stored.Node != Node => $"belongs to node '{stored.Node}', not to '{Node}'",
+        _ when specified.ClusterId && stored.ClusterId != ClusterId => $"belongs to cluster {stored.ClusterId}, not to {ClusterId}",
         _ => null,
     };
 

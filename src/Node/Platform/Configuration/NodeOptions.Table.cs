@@ -118,7 +118,7 @@ public sealed partial record NodeOptions
     public int StateVersion { get; init; } = EntryCodec.Format;
 
     [SizeOption("max-value", "1", "4MiB", "the maximum size of a value")]
-    public int MaxValue { get; init; } = UsualMaxValue;
+    public int MaxValue { get; init; } = DefaultMaxValue;
 
     [TimeOption("idempotency-keep", "1s", MaxInt32Milliseconds,
         "how long the outcome of a write with an Idempotency-Key is retained")]
@@ -170,10 +170,10 @@ public sealed partial record NodeOptions
     public int SweepRate { get; init; } = 20_000;
 
     [CustomOption("etcd-version", "VERSION", "the version reported to etcd's clients")]
-    public Version EtcdVersion { get; init; } = UsualEtcdVersion;
+    public Version EtcdVersion { get; init; } = DefaultEtcdVersion;
 
     [SizeOption("etcd-max-request", "1", "10MiB", "the maximum size of an etcd client's write")]
-    public int EtcdMaxRequest { get; init; } = UsualEtcdMaxRequest;
+    public int EtcdMaxRequest { get; init; } = DefaultEtcdMaxRequest;
 
     [NumberOption("etcd-max-txn-ops", 1, Transaction.MaximumOperations,
         "the maximum number of operations in a branch of an etcd client's transaction")]

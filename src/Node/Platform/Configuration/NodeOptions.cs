@@ -31,19 +31,19 @@ public sealed record StatedOptions(bool Cluster, bool ClusterId, bool Http, bool
 public sealed partial record NodeOptions
 {
     /// <summary>Where the HTTP API listens.</summary>
-    public IPEndPoint HttpEndPoint => Addresses.ListenPoint(Http.Host, Http.Port, Listen);
+    public IPEndPoint HttpEndPoint => Addresses.ListenEndPoint(Http.Host, Http.Port, Listen);
 
     /// <summary>Where the peer port listens.</summary>
-    public IPEndPoint PeerEndPoint => Addresses.ListenPoint(Peer.Host, Peer.Port, Listen);
+    public IPEndPoint PeerEndPoint => Addresses.ListenEndPoint(Peer.Host, Peer.Port, Listen);
 
     /// <summary>The ids of the members that were specified, in order; null if none were.</summary>
-    public ImmutableArray<string>? StatedMembers { get; init; }
+    public ImmutableArray<string>? SpecifiedMembers { get; init; }
 
     /// <summary>The members and their addresses as specified at this start; empty if none were.</summary>
-    public ImmutableArray<Member> StatedAddresses { get; init; } = [];
+    public ImmutableArray<Member> SpecifiedAddresses { get; init; } = [];
 
     /// <summary>Which options were specified. The others are taken from the data folder, if it has them.</summary>
-    public StatedOptions Stated { get; init; } = StatedOptions.All;
+    public StatedOptions Specified { get; init; } = StatedOptions.All;
 
     /// <summary>The loaded certificates and tokens, once the node has read those files.</summary>
     internal NodeSecurity Security { get; init; } = NodeSecurity.None;
@@ -52,18 +52,18 @@ public sealed partial record NodeOptions
     internal HttpMessageHandler? Network { get; init; }
 
     /// <summary>The default of <see cref="MaxValue"/>.</summary>
-    public const int UsualMaxValue = 1 << 20;
+    public const int DefaultMaxValue = 1 << 20;
 
     /// <summary>The default of <see cref="EtcdMaxRequest"/>, as in etcd.</summary>
-    public const int UsualEtcdMaxRequest = 3 << 19;
+    public const int DefaultEtcdMaxRequest = 3 << 19;
 
     /// <summary>The newest version of etcd whose behaviour a node has.</summary>
-    public static Version UsualEtcdVersion { get; } = new(3, 5, 24);
+    public static Version DefaultEtcdVersion { get; } = new(3, 5, 24);
 
     /// <summary>
     /// The burst size: how many bytes of snapshots are sent before that rate applies, and again after an idle period.
     /// </summary>
-    public int SnapshotAtOnce { get; init; } = 64 << 20;
+    public int SnapshotBurst { get; init; } = 64 << 20;
 
     /// <summary>The default of <see cref="AuditSize"/>.</summary>
     public const long DefaultAuditSize = 16 << 20;
@@ -72,7 +72,7 @@ public sealed partial record NodeOptions
     public ImmutableArray<string> Warnings { get; init; } = [];
 
     /// <summary>The names and values of the options that were specified, without defaults.</summary>
-    public ImmutableArray<(string Name, string Value)> StatedValues { get; init; } = [];
+    public ImmutableArray<(string Name, string Value)> SpecifiedValues { get; init; } = [];
 
     /// <summary>This node as a member.</summary>
     public Member Self => new(Node, Http, Peer);
@@ -86,7 +86,7 @@ public sealed partial record NodeOptions
         var text = new StringBuilder(cluster);
         foreach (var member in members.OrderBy(member => member.Id, StringComparer.Ordinal))
         {
-            text.Append('\n').Append(Addresses.Show(member with { Url = new UriBuilder(member.Url) { Scheme = Uri.UriSchemeHttp }.Uri }));
+            text.Append('\n').Append(Addresses.Format(member with { Url = new UriBuilder(member.Url) { Scheme = Uri.UriSchemeHttp }.Uri }));
         }
 
         return XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(text.ToString()));

@@ -8,108 +8,108 @@ namespace RaftCluster.Node.Platform.Configuration;
 /// <content>The addresses that the node listens on and advertises, and TLS.</content>
 public sealed partial class OptionReader
 {
-    private Uri Url(Member? self, TlsOptions? tls)
+    private Uri ReadUrl(Member? self, TlsOptions? tls)
     {
         var scheme = tls is { IsOptional: false } ? "https" : "http";
         var fallback = self?.Url ?? new Uri($"{scheme}://{NodeOptions.DefaultHttp}");
-        if (_stated["http"] is not { } stated)
+        if (_specified["http"] is not { } specified)
         {
-            return self is null ? fallback : Checked("members", fallback, tls);
+            return self is null ? fallback : CheckScheme("members", fallback, tls);
         }
 
-        if (Addresses.ReadUrl(stated.Text, out var url) is { } wrong)
+        if (Addresses.ReadUrl(specified.Text, out var url) is { } error)
         {
-            Fault("http", $"'{stated.Text}' {wrong}");
+            AddError("http", $"'{specified.Text}' {error}");
             return fallback;
         }
 
-        return Checked("http", url, tls);
+        return CheckScheme("http", url, tls);
     }
 
-    private Uri Checked(string name, Uri url, TlsOptions? tls)
+    private Uri CheckScheme(string name, Uri url, TlsOptions? tls)
     {
         var hasTls = tls is not null;
         if (tls is not { IsOptional: true } && hasTls != (url.Scheme == Uri.UriSchemeHttps))
         {
-            Fault(name, tls is not null
-                ? $"{Addresses.Show(url)} starts with http: with --tls-cert the API is at https"
-                : $"{Addresses.Show(url)} starts with https, which requires --tls-cert");
+            AddError(name, tls is not null
+                ? $"{Addresses.Format(url)} starts with http: with --tls-cert the API is at https"
+                : $"{Addresses.Format(url)} starts with https, which requires --tls-cert");
         }
 
         return url;
     }
 
-    private TlsOptions? Tls()
+    private TlsOptions? ReadTls()
     {
         string[] names = ["tls-cert", "tls-key", "tls-ca"];
-        if (!Array.Exists(names, Is))
+        if (!Array.Exists(names, IsSpecified))
         {
-            foreach (var alone in (string[])["tls-name", "tls-optional", "tls-client-ca", "tls-client-required"])
+            foreach (var dependent in (string[])["tls-name", "tls-optional", "tls-client-ca", "tls-client-required"])
             {
-                if (Is(alone))
+                if (IsSpecified(dependent))
                 {
-                    Fault(alone, "requires --tls-cert");
+                    AddError(dependent, "requires --tls-cert");
                 }
             }
 
             return null;
         }
 
-        foreach (var missing in names.Where(name => !Is(name)))
+        foreach (var missing in names.Where(name => !IsSpecified(name)))
         {
-            Fault(missing, $"is missing: it is required with --{Array.Find(names, Is)}");
+            AddError(missing, $"is missing: it is required with --{Array.Find(names, IsSpecified)}");
         }
 
-        var name = Is("tls-name") ? Text("tls-name") : null;
+        var name = IsSpecified("tls-name") ? Text("tls-name") : null;
         if (name is not null && Uri.CheckHostName(name) != UriHostNameType.Dns)
         {
-            Fault("tls-name", $"'{name}' is not a DNS name, such as nodes.raft.example.com");
+            AddError("tls-name", $"'{name}' is not a DNS name, such as nodes.raft.example.com");
         }
 
-        var clients = Is("tls-client-ca") ? ExistingFile("tls-client-ca") : null;
-var isRequired = Switch("tls-client-required");
+        var clients = IsSpecified("tls-client-ca") ? ReadFilePath("tls-client-ca") : null;
+var isRequired = ReadSwitch("tls-client-required");
         if (clients is null && isRequired)
         {
-            Fault("tls-client-required", "requires --tls-client-ca: the CAs that sign clients' certificates");
+            AddError("tls-client-required", "requires --tls-client-ca: the CAs that sign clients' certificates");
         }
-        else if (clients is not null && !isRequired && !Is("admin-token-file"))
+        else if (clients is not null && !isRequired && !IsSpecified("admin-token-file"))
         {
-            Fault("tls-client-ca",
+            AddError("tls-client-ca",
                 "does not restrict access by itself: it requires --admin-token-file, --tls-client-required, or both");
         }
 
-        return Array.TrueForAll(names, Is)
-            ? new TlsOptions(ExistingFile(names[0]), ExistingFile(names[1]), ExistingFile(names[2]), name, Switch("tls-optional"), clients, isRequired)
+        return Array.TrueForAll(names, IsSpecified)
+            ? new TlsOptions(ReadFilePath(names[0]), ReadFilePath(names[1]), ReadFilePath(names[2]), name, ReadSwitch("tls-optional"), clients, isRequired)
             : null;
     }
 
-    private PeerAddress Peer(Member? self)
+    private PeerAddress ReadPeer(Member? self)
     {
         var fallback = self?.Peer ?? IPEndPoint.Parse(NodeOptions.DefaultPeer);
-        if (_stated["peer"] is not { } stated)
+        if (_specified["peer"] is not { } specified)
         {
             return fallback;
         }
 
-        if (Addresses.ReadPeer(stated.Text, out var peer) is { } wrong)
+        if (Addresses.ReadPeer(specified.Text, out var peer) is { } error)
         {
-            Fault("peer", $"'{stated.Text}' {wrong}");
+            AddError("peer", $"'{specified.Text}' {error}");
             return fallback;
         }
 
         return peer;
     }
 
-    private IPAddress? Listen()
+    private IPAddress? ReadListen()
     {
-        if (_stated["listen"] is not { } stated)
+        if (_specified["listen"] is not { } specified)
         {
             return null;
         }
 
-        if (!IPAddress.TryParse(stated.Text, out var address))
+        if (!IPAddress.TryParse(specified.Text, out var address))
         {
-            Fault("listen", $"'{stated.Text}' is not an IP address");
+            AddError("listen", $"'{specified.Text}' is not an IP address");
         }
 
         return address;
@@ -121,9 +121,9 @@ var isRequired = Switch("tls-client-required");
     /// </summary>
     private void CheckListen(Uri http, PeerAddress peer, IPAddress? listen, bool insecure)
     {
-        if (Addresses.CheckListen(http, peer, listen) is { } nowhere)
+        if (Addresses.CheckListen(http, peer, listen) is { } error)
         {
-            Fault("listen", $"is missing: {nowhere}");
+            AddError("listen", $"is missing: {error}");
             return;
         }
 
@@ -138,7 +138,7 @@ var isRequired = Switch("tls-client-required");
             return;
         }
 
-        CheckLoopback("http", Addresses.ListenPoint(http.Host, http.Port, listen).Address);
+        CheckLoopback("http", Addresses.ListenEndPoint(http.Host, http.Port, listen).Address);
         CheckLoopback("peer", peer.Ip!);
     }
 
@@ -146,26 +146,26 @@ var isRequired = Switch("tls-client-required");
     {
         if (!IPAddress.IsLoopback(address))
         {
-            Fault(name, $"{address} is not loopback: anyone who reaches it could read and write everything, "
+            AddError(name, $"{address} is not loopback: anyone who reaches it could read and write everything, "
                 + $"so it requires --tls-cert and --admin-token-file, "
-                + $"{(Is("tls-optional") ? "without --tls-optional, " : "")}or --insecure");
+                + $"{(IsSpecified("tls-optional") ? "without --tls-optional, " : "")}or --insecure");
         }
     }
 
     /// <summary>Reads a comma-separated list of host names.</summary>
-    private ImmutableArray<string> Hosts(string name)
+    private ImmutableArray<string> ReadHosts(string name)
     {
-        if (_stated[name] is not { } stated)
+        if (_specified[name] is not { } specified)
         {
             return [];
         }
 
-        var hosts = stated.Text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
+        var hosts = specified.Text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
         foreach (var host in hosts)
         {
             if (host != "*" && Uri.CheckHostName(host) == UriHostNameType.Unknown)
             {
-                Fault(name,
+                AddError(name,
                     $"'{host}' is not a host name: write it without scheme, port or path, as in raft.example.com");
             }
         }

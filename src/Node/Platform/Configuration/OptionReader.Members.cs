@@ -11,25 +11,25 @@ public sealed partial class OptionReader
     /// Reads the URL through which a new node joins. An initial member first checks there whether the cluster already
     /// exists.
     /// </summary>
-    private Uri? Join()
+    private Uri? ReadJoin()
     {
-        if (_stated["join"] is not { } stated)
+        if (_specified["join"] is not { } specified)
         {
             return null;
         }
 
-        if (Addresses.ReadBase(stated.Text, out var url) is { } wrong)
+        if (Addresses.ReadBase(specified.Text, out var url) is { } error)
         {
-            Fault("join", $"'{stated.Text}' {wrong}");
+            AddError("join", $"'{specified.Text}' {error}");
             return null;
         }
 
         return url;
     }
 
-    private ImmutableArray<Member> Members() =>
-        _stated["members"] is { } stated
-            ? MemberList.Read(stated.Text, what => Fault("members", what))
+    private ImmutableArray<Member> ReadMembers() =>
+        _specified["members"] is { } specified
+            ? MemberList.Read(specified.Text, what => AddError("members", what))
             : [];
 
     private void CheckSelf(string node, Uri http, PeerAddress peer, Member? self)
@@ -38,7 +38,7 @@ public sealed partial class OptionReader
         {
             if (node.Length > 0)
             {
-                Fault("members", $"does not name this node, '{node}'");
+                AddError("members", $"does not name this node, '{node}'");
             }
 
             return;
@@ -46,26 +46,26 @@ public sealed partial class OptionReader
 
         if (self.Url != http)
         {
-            Fault("members", $"has {Addresses.Show(self.Url)} for {node}, but --http is {Addresses.Show(http)}");
+            AddError("members", $"has {Addresses.Format(self.Url)} for {node}, but --http is {Addresses.Format(http)}");
         }
 
         if (!self.Peer.Equals(peer))
         {
-            Fault("members", $"has {self.Peer} for {node}, but --peer is {peer}");
+            AddError("members", $"has {self.Peer} for {node}, but --peer is {peer}");
         }
     }
 
-    private ulong ClusterId(string cluster, ImmutableArray<Member> members)
+    private ulong ReadClusterId(string cluster, ImmutableArray<Member> members)
     {
-        if (_stated["cluster-id"] is not { } stated)
+        if (_specified["cluster-id"] is not { } specified)
         {
             return NodeOptions.HashOf(cluster, members);
         }
 
-        if (stated.Text.Length != 16
-            || !ulong.TryParse(stated.Text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id))
+        if (specified.Text.Length != 16
+            || !ulong.TryParse(specified.Text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id))
         {
-            Fault("cluster-id", $"'{stated.Text}' is not 16 hexadecimal digits");
+            AddError("cluster-id", $"'{specified.Text}' is not 16 hexadecimal digits");
             return 0;
         }
 

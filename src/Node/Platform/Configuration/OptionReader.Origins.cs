@@ -8,16 +8,16 @@ public sealed partial class OptionReader
     /// <summary>
     /// Reads comma-separated origins, and normalizes each to the form that browsers send in the <c>Origin</c> header.
     /// </summary>
-    private ImmutableArray<string> Origins(string name)
+    private ImmutableArray<string> ReadOrigins(string name)
     {
         var origins = ImmutableArray.CreateBuilder<string>();
-        var texts = _stated[name]?.Text.Split(
+        var texts = _specified[name]?.Text.Split(
             ',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
         foreach (var text in texts ?? [])
         {
             if (text.Contains('*', StringComparison.Ordinal))
             {
-                Fault(name, $"'{text}' has a wildcard: name each origin, as https://app.example");
+                AddError(name, $"'{text}' has a wildcard: name each origin, as https://app.example");
             }
             else if (Uri.TryCreate(text, UriKind.Absolute, out var url)
                 && url is { Host.Length: > 0, PathAndQuery: "/" or "", Fragment: "", UserInfo: "", IsFile: false })
@@ -27,7 +27,7 @@ public sealed partial class OptionReader
             }
             else
             {
-                Fault(name,
+                AddError(name,
                     $"'{text}' is not an origin: write scheme, host and port without a path, as https://app.example");
             }
         }

@@ -11,19 +11,19 @@ public sealed partial class OptionReader
     /// </summary>
     /// <param name="name">The option.</param>
     /// <param name="content">A search pattern for the files that show that it has data.</param>
-    private string Folder(string name, string content)
+    private string ReadFolder(string name, string content)
     {
         var path = Text(name);
-        if (Doubt(path) is { } doubt)
+        if (CheckPath(path) is { } problem)
         {
             if (Directory.Exists(path) && Directory.EnumerateFileSystemEntries(path, content).Any())
             {
                 _warnings.Add(
-                    $"{Where(name)} '{PathText.Show(path)}' {doubt}. The folder exists and has data, so it is used");
+                    $"{SourceOf(name)} '{PathText.Escape(path)}' {problem}. The folder exists and has data, so it is used");
             }
             else
             {
-                Fault(name, $"'{PathText.Show(path)}' {doubt}");
+                AddError(name, $"'{PathText.Escape(path)}' {problem}");
             }
         }
 
@@ -31,16 +31,16 @@ public sealed partial class OptionReader
     }
 
     /// <summary>Reads the path of a file. A path that looks mistyped is accepted only if the file exists.</summary>
-    private string ExistingFile(string name)
+    private string ReadFilePath(string name)
     {
         var path = Text(name);
-        if (Doubt(path) is { } doubt && !File.Exists(path))
+        if (CheckPath(path) is { } problem && !File.Exists(path))
         {
-            Fault(name, $"'{PathText.Show(path)}' {doubt}");
+            AddError(name, $"'{PathText.Escape(path)}' {problem}");
         }
 
         return path;
     }
 
-    private static string? Doubt(string path) => string.IsNullOrWhiteSpace(path) ? null : PathText.Doubt(path);
+    private static string? CheckPath(string path) => string.IsNullOrWhiteSpace(path) ? null : PathText.FindMistake(path);
 }

@@ -5,24 +5,24 @@ namespace RaftCluster.Node.Platform.Configuration;
 /// <content>Options about traces.</content>
 public sealed partial class OptionReader
 {
-    private OtlpOptions? Otlp()
+    private OtlpOptions? ReadOtlp()
     {
-        var isOn = Is("otlp-endpoint")
+        var isOn = IsSpecified("otlp-endpoint")
             || Array.Exists([OtlpOptions.Variable, OtlpOptions.TracesVariable], name => !string.IsNullOrWhiteSpace((string?)_environment[name]));
         foreach (var name in (string[])["otlp-protocol", "trace-sample"])
         {
-            if (Is(name) && !isOn)
+            if (IsSpecified(name) && !isOn)
             {
-                Fault(name, $"requires --otlp-endpoint or {OtlpOptions.Variable}");
+                AddError(name, $"requires --otlp-endpoint or {OtlpOptions.Variable}");
             }
         }
 
-        return isOn ? new OtlpOptions(Collector(), Protocol(), Ratio()) : null;
+        return isOn ? new OtlpOptions(ReadCollector(), Protocol(), ReadSampleRatio()) : null;
     }
 
     private OtlpProtocol? Protocol()
     {
-        switch (_stated["otlp-protocol"]?.Text.ToUpperInvariant())
+        switch (_specified["otlp-protocol"]?.Text.ToUpperInvariant())
         {
             case null:
                 return null;
@@ -31,50 +31,50 @@ public sealed partial class OptionReader
             case "HTTP":
                 return OtlpProtocol.Http;
             default:
-                Fault("otlp-protocol", $"'{Raw("otlp-protocol")}' is not one of grpc, http");
+                AddError("otlp-protocol", $"'{Raw("otlp-protocol")}' is not one of grpc, http");
                 return null;
         }
     }
 
-    private Uri? Collector()
+    private Uri? ReadCollector()
     {
-        if (_stated["otlp-endpoint"] is not { } stated)
+        if (_specified["otlp-endpoint"] is not { } specified)
         {
             return null;
         }
 
-        if (!Uri.TryCreate(stated.Text, UriKind.Absolute, out var url) || url.Scheme is not ("http" or "https"))
+        if (!Uri.TryCreate(specified.Text, UriKind.Absolute, out var url) || url.Scheme is not ("http" or "https"))
         {
-            Fault("otlp-endpoint",
-                $"'{stated.Text}' is not an http:// or https:// address, such as http://127.0.0.1:4317");
+            AddError("otlp-endpoint",
+                $"'{specified.Text}' is not an http:// or https:// address, such as http://127.0.0.1:4317");
             return null;
         }
 
         if (url.UserInfo.Length > 0)
         {
             // The API reports the options, so they must not contain a secret.
-            Fault("otlp-endpoint", "has a name or password in it: headers for the collector go into OTEL_EXPORTER_OTLP_HEADERS");
+            AddError("otlp-endpoint", "has a name or password in it: headers for the collector go into OTEL_EXPORTER_OTLP_HEADERS");
             return null;
         }
 
         if (url.Query.Length > 0 || url.Fragment.Length > 0)
         {
-            Fault("otlp-endpoint", $"'{stated.Text}' has more than an address and a path");
+            AddError("otlp-endpoint", $"'{specified.Text}' has more than an address and a path");
         }
 
         return url;
     }
 
-    private double? Ratio()
+    private double? ReadSampleRatio()
     {
-        if (_stated["trace-sample"] is not { } stated)
+        if (_specified["trace-sample"] is not { } specified)
         {
             return null;
         }
 
-        if (!double.TryParse(stated.Text, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var ratio) || ratio is not (>= 0 and <= 1))
+        if (!double.TryParse(specified.Text, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var ratio) || ratio is not (>= 0 and <= 1))
         {
-            Fault("trace-sample", $"'{stated.Text}' is not a number from 0 to 1");
+            AddError("trace-sample", $"'{specified.Text}' is not a number from 0 to 1");
         }
 
         return ratio;

@@ -3,11 +3,11 @@ namespace RaftCluster.Node.Platform.Configuration;
 /// <content>The version that is reported to etcd's clients.</content>
 public sealed partial class OptionReader
 {
-    private Version EtcdVersion()
+    private Version ReadEtcdVersion()
     {
-        if (!Is("etcd-version"))
+        if (!IsSpecified("etcd-version"))
         {
-            return NodeOptions.UsualEtcdVersion;
+            return NodeOptions.DefaultEtcdVersion;
         }
 
         // Clients read three numbers from it, and etcd's releases are named with a 'v' before them.
@@ -18,7 +18,7 @@ public sealed partial class OptionReader
             return version;
         }
 
-        Fault("etcd-version", $"'{text}' is not a version of etcd 3 or later: write three numbers, as in 3.6.5");
-        return NodeOptions.UsualEtcdVersion;
+        AddError("etcd-version", $"'{text}' is not a version of etcd 3 or later: write three numbers, as in 3.6.5");
+        return NodeOptions.DefaultEtcdVersion;
     }
 }

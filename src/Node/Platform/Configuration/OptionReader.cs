@@ -17,7 +17,7 @@ public abstract record OptionsRead
     public sealed record Sound(NodeOptions Options) : OptionsRead;
 
     /// <summary>The options are invalid. There is one line for each error.</summary>
-    public sealed record Faulty(ImmutableArray<string> Faults) : OptionsRead;
+    public sealed record Faulty(ImmutableArray<string> Errors) : OptionsRead;
 
     /// <summary>The user asked for help or for the version. The program prints this text instead of starting.</summary>
     public sealed record Asked(string Text) : OptionsRead;
@@ -28,16 +28,16 @@ public abstract record OptionsRead
 /// </summary>
 public sealed partial class OptionReader
 {
-    private readonly List<string> _faults = [];
+    private readonly List<string> _errors = [];
     private readonly List<string> _warnings = [];
-    private readonly OptionSources _stated;
+    private readonly OptionSources _specified;
 
     private readonly IDictionary _environment;
 
     private OptionReader(IReadOnlyList<string> arguments, IDictionary environment) 
 {
 _environment = environment;
-_stated = OptionSources.Read(arguments, environment, _faults, _warnings);
+_specified = OptionSources.Read(arguments, environment, _errors, _warnings);
 }
 
     /// <summary>Reads the options: the command line wins over the environment, and that over the file.</summary>
@@ -46,31 +46,31 @@ _stated = OptionSources.Read(arguments, environment, _faults, _warnings);
     public static OptionsRead Read(IReadOnlyList<string> arguments, IDictionary environment)
     {
         var reader = new OptionReader(arguments, environment);
-        if (reader._stated.Help)
+        if (reader._specified.Help)
         {
             return new OptionsRead.Asked(OptionList.Help());
         }
 
-        if (reader._stated.Version)
+        if (reader._specified.Version)
         {
             return new OptionsRead.Asked($"raftcluster-node {Product.Version}");
         }
 
         var options = reader.Read();
-        return reader._faults.Count == 0
+        return reader._errors.Count == 0
             ? new OptionsRead.Sound(options)
-            : new OptionsRead.Faulty([.. reader._faults]);
+            : new OptionsRead.Faulty([.. reader._errors]);
     }
 
     private NodeOptions Read()
     {
-        var node = Name("node");
-        var members = Members();
+        var node = ReadName("node");
+        var members = ReadMembers();
         var self = members.FirstOrDefault(member => member.Id == node);
-        var tls = Tls();
-        var http = Url(self, tls);
-        var peer = Peer(self);
-        var join = Join();
+        var tls = ReadTls();
+        var http = ReadUrl(self, tls);
+        var peer = ReadPeer(self);
+        var join = ReadJoin();
         if (join is not null && self is null)
         {
             members = [];
@@ -87,54 +87,54 @@ _stated = OptionSources.Read(arguments, environment, _faults, _warnings);
         var options = new NodeOptions
         {
             Node = node,
-            Data = Folder("data", DataFolder.IdentityName),
+            Data = ReadFolder("data", DataFolder.IdentityName),
             Http = http,
             Peer = peer,
-            Listen = Listen(),
+            Listen = ReadListen(),
             Members = members,
             Join = join,
-            Stated = new StatedOptions(Is("cluster"), Is("cluster-id"), Is("http"), Is("peer")),
-            StatedAddresses = Is("members") ? members : [],
-            StatedMembers = Is("members") && !members.IsEmpty ? [.. members.Select(member => member.Id)] : null,
+            Specified = new StatedOptions(IsSpecified("cluster"), IsSpecified("cluster-id"), IsSpecified("http"), IsSpecified("peer")),
+            SpecifiedAddresses = IsSpecified("members") ? members : [],
+            SpecifiedMembers = IsSpecified("members") && !members.IsEmpty ? [.. members.Select(member => member.Id)] : null,
             // Set below, because it depends on --cluster.
             ClusterId = 0,
             Tls = tls,
-            EtcdVersion = EtcdVersion(),
-            HttpHosts = Hosts("http-hosts"),
-            AllowedOrigins = Origins("allow-origin"),
-            WebhookAllow = _stated["webhook-allow"] is { } allowed
-                ? WebhookAllowList.Read(allowed.Text, fault => Fault("webhook-allow", fault))
+            EtcdVersion = ReadEtcdVersion(),
+            HttpHosts = ReadHosts("http-hosts"),
+            AllowedOrigins = ReadOrigins("allow-origin"),
+            WebhookAllow = _specified["webhook-allow"] is { } allowed
+                ? WebhookAllowList.Read(allowed.Text, error => AddError("webhook-allow", error))
                 : WebhookAllowList.None,
-            BackupFolder = Is("backup-folder") ? Folder("backup-folder", "*") : null,
-            Otlp = Otlp(),
-            StatedValues =
-                [.. OptionList.All.Where(option => Is(option.Name)).Select(option => (option.Name, Raw(option.Name)))],
+            BackupFolder = IsSpecified("backup-folder") ? ReadFolder("backup-folder", "*") : null,
+            Otlp = ReadOtlp(),
+            SpecifiedValues =
+                [.. OptionList.All.Where(option => IsSpecified(option.Name)).Select(option => (option.Name, Raw(option.Name)))],
         };
         ReadDeclared(options);
 
-        var isSecured = tls is { IsOptional: false } && (tls.IsClientRequired || Is("admin-token-file"));
+        var isSecured = tls is { IsOptional: false } && (tls.IsClientRequired || IsSpecified("admin-token-file"));
         CheckListen(http, peer, options.Listen, options.Insecure || isSecured);
-        if (_faults.Count == 0 && options.HeartbeatInterval * 3 > options.ElectionTimeout)
+        if (_errors.Count == 0 && options.HeartbeatInterval * 3 > options.ElectionTimeout)
         {
-            Fault("heartbeat-interval", $"{Duration.Format(options.HeartbeatInterval)} is too long: three must fit into the "
+            AddError("heartbeat-interval", $"{Duration.Format(options.HeartbeatInterval)} is too long: three must fit into the "
                 + $"election timeout of {Duration.Format(options.ElectionTimeout)}");
         }
 
         if (options.Failover == FailoverMode.Manual && members.Length == 1)
         {
-            Fault("failover", "can't be manual: this node is the only member, so it always leads");
+            AddError("failover", "can't be manual: this node is the only member, so it always leads");
         }
 
-        if (join is null && Is("promote"))
+        if (join is null && IsSpecified("promote"))
         {
-            Fault("promote", "requires --join; use 'raftctl member' to change how a member is promoted");
+            AddError("promote", "requires --join; use 'raftctl member' to change how a member is promoted");
         }
 
         return options with
         {
-            ClusterId = ClusterId(options.Cluster, members),
+            ClusterId = ReadClusterId(options.Cluster, members),
             // A specified rate applies from the first byte.
-            SnapshotAtOnce = Is("snapshot-rate") ? 0 : options.SnapshotAtOnce,
+            SnapshotBurst = IsSpecified("snapshot-rate") ? 0 : options.SnapshotBurst,
             Warnings = [.. _warnings],
         };
     }
@@ -142,11 +142,11 @@ _stated = OptionSources.Read(arguments, environment, _faults, _warnings);
     /// <summary>Parses each specified option that is not custom, and overwrites its property's default.</summary>
     private void ReadDeclared(NodeOptions options)
     {
-        foreach (var (option, property) in OptionList.Declared.Where(entry => Is(entry.Option.Name)))
+        foreach (var (option, property) in OptionList.Declared.Where(entry => IsSpecified(entry.Option.Name)))
         {
-            if (option.Requires is { } required && !Is(required))
+            if (option.Requires is { } required && !IsSpecified(required))
             {
-                Fault(option.Name, $"requires --{required}");
+                AddError(option.Name, $"requires --{required}");
             }
 
             if (Raw(option.Name).Equals(option.Unlimited, StringComparison.OrdinalIgnoreCase))
@@ -164,130 +164,130 @@ _stated = OptionSources.Read(arguments, environment, _faults, _warnings);
     /// <returns>Null for a custom option. An invalid value is reported, and may also return null.</returns>
     private object? Parse(OptionAttribute option, Type type) => option switch
     {
-        SwitchOptionAttribute => Switch(option.Name),
-        NameOptionAttribute => Name(option.Name),
-        FileOptionAttribute => ExistingFile(option.Name),
-        TimeOptionAttribute time => Time(time),
-        SizeOptionAttribute size => Size(size),
-        NumberOptionAttribute number => Number(number),
-        ChoiceOptionAttribute choice => Choice(choice, type),
+        SwitchOptionAttribute => ReadSwitch(option.Name),
+        NameOptionAttribute => ReadName(option.Name),
+        FileOptionAttribute => ReadFilePath(option.Name),
+        TimeOptionAttribute time => ReadDuration(time),
+        SizeOptionAttribute size => ReadSize(size),
+        NumberOptionAttribute number => ReadNumber(number),
+        ChoiceOptionAttribute choice => ReadChoice(choice, type),
         _ => null,
     };
 
-    private void Fault(string name, string what) => _faults.Add($"{Where(name)} {what}");
+    private void AddError(string name, string what) => _errors.Add($"{SourceOf(name)} {what}");
 
-    private string Where(string name) => _stated[name]?.Where ?? "--" + name;
+    private string SourceOf(string name) => _specified[name]?.Source ?? "--" + name;
 
-    private bool Is(string name) => _stated[name] is not null;
+    private bool IsSpecified(string name) => _specified[name] is not null;
 
     /// <summary>The text of an option that is known to be specified.</summary>
-    private string Raw(string name) => _stated[name]!.Value.Text;
+    private string Raw(string name) => _specified[name]!.Value.Text;
 
     private string Text(string name)
     {
-        if (_stated[name] is not { } stated)
+        if (_specified[name] is not { } specified)
         {
-            if (!_stated.IsFileLost)
+            if (!_specified.IsFileUnreadable)
             {
-                Fault(name, $"is missing: {Array.Find(OptionList.All, line => line.Name == name)!.Help}");
+                AddError(name, $"is missing: {Array.Find(OptionList.All, line => line.Name == name)!.Help}");
             }
 
             return "";
         }
 
-        if (string.IsNullOrWhiteSpace(stated.Text) || stated.Text.Contains('\0', StringComparison.Ordinal))
+        if (string.IsNullOrWhiteSpace(specified.Text) || specified.Text.Contains('\0', StringComparison.Ordinal))
         {
-            Fault(name, "is empty");
+            AddError(name, "is empty");
         }
 
-        return stated.Text;
+        return specified.Text;
     }
 
-    private string Name(string name)
+    private string ReadName(string name)
     {
         var text = Text(name);
         if (text.Length > 0 && !NodeName.IsValid(text))
         {
-            Fault(name, $"'{text}' is not a valid name: {NodeName.Form}");
+            AddError(name, $"'{text}' is not a valid name: {NodeName.Form}");
         }
 
         return text;
     }
 
-    private bool Switch(string name)
+    private bool ReadSwitch(string name)
     {
-        if (_stated[name] is not { } stated)
+        if (_specified[name] is not { } specified)
         {
             return false;
         }
 
-        switch (stated.Text.ToUpperInvariant())
+        switch (specified.Text.ToUpperInvariant())
         {
             case "TRUE" or "1" or "YES" or "ON":
                 return true;
             case "FALSE" or "0" or "NO" or "OFF":
                 return false;
             default:
-                Fault(name, $"'{stated.Text}' is neither true nor false");
+                AddError(name, $"'{specified.Text}' is neither true nor false");
                 return false;
         }
     }
 
-    private TimeSpan? Time(TimeOptionAttribute option)
+    private TimeSpan? ReadDuration(TimeOptionAttribute option)
     {
         var text = Raw(option.Name);
         if (!Duration.TryParse(text, out var time))
         {
-            Fault(option.Name, $"'{text}' is not a duration: {Duration.Form}");
+            AddError(option.Name, $"'{text}' is not a duration: {Duration.Syntax}");
             return null;
         }
 
         if (time < option.Min || time > option.Max)
         {
-            Fault(option.Name, $"{text} is out of range: {Measures.Show(option.Min)} to {Measures.Show(option.Max)}");
+            AddError(option.Name, $"{text} is out of range: {Measures.Format(option.Min)} to {Measures.Format(option.Max)}");
             return null;
         }
 
         return time;
     }
 
-    private long? Size(SizeOptionAttribute option)
+    private long? ReadSize(SizeOptionAttribute option)
     {
         var text = Raw(option.Name);
         if (!ByteSize.TryParse(text, out var bytes))
         {
-            Fault(option.Name, $"'{text}' is not a size: {ByteSize.Form}");
+            AddError(option.Name, $"'{text}' is not a size: {ByteSize.Syntax}");
             return null;
         }
 
         if (bytes < option.Min || bytes > option.Max)
         {
-            Fault(option.Name, $"{text} is out of range: {ByteSize.Show(option.Min)} to {ByteSize.Show(option.Max)}");
+            AddError(option.Name, $"{text} is out of range: {ByteSize.Format(option.Min)} to {ByteSize.Format(option.Max)}");
             return null;
         }
 
         return bytes;
     }
 
-    private int? Number(NumberOptionAttribute option)
+    private int? ReadNumber(NumberOptionAttribute option)
     {
         var text = Raw(option.Name);
         var isNumber = int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number);
         if (!isNumber || number < option.Min || number > option.Max)
         {
-            Fault(option.Name, $"'{text}' is not an integer from {option.Min} to {option.Max}");
+            AddError(option.Name, $"'{text}' is not an integer from {option.Min} to {option.Max}");
             return null;
         }
 
         return number;
     }
 
-    private object? Choice(ChoiceOptionAttribute option, Type type)
+    private object? ReadChoice(ChoiceOptionAttribute option, Type type)
     {
         var text = Raw(option.Name);
         if (option.ValueOf(text) is not { } name)
         {
-            Fault(option.Name, $"'{text}' is not one of {string.Join(", ", option.Words)}");
+            AddError(option.Name, $"'{text}' is not one of {string.Join(", ", option.Words)}");
             return null;
         }
 

@@ -7,7 +7,7 @@ using RaftCluster.Shared;
 namespace RaftCluster.Node.Platform.Configuration;
 
 /// <summary>The text that was specified for an option, and its source, which error messages name.</summary>
-internal readonly record struct Stated(string Text, string Where);
+internal readonly record struct Stated(string Text, string Source);
 
 /// <summary>
 /// Collects the options from the command line, the environment and the configuration file, in that order of precedence.
@@ -15,13 +15,13 @@ internal readonly record struct Stated(string Text, string Where);
 /// </summary>
 internal sealed class OptionSources
 {
-    private readonly Dictionary<string, Stated> _stated = [];
-    private readonly List<string> _faults;
+    private readonly Dictionary<string, Stated> _specified = [];
+    private readonly List<string> _errors;
     private readonly List<string> _warnings;
 
-    private OptionSources(List<string> faults, List<string> warnings) 
+    private OptionSources(List<string> errors, List<string> warnings) 
 {
-_faults = faults;
+_errors = errors;
 _warnings = warnings;
 }
 
@@ -32,11 +32,11 @@ _warnings = warnings;
     /// <summary>
     /// Whether the configuration file can't be read. Missing options are then not reported, because it may have them.
     /// </summary>
-    public bool IsFileLost { get; private set; }
+    public bool IsFileUnreadable { get; private set; }
 
-    public static OptionSources Read(IReadOnlyList<string> arguments, IDictionary environment, List<string> faults, List<string> warnings)
+    public static OptionSources Read(IReadOnlyList<string> arguments, IDictionary environment, List<string> errors, List<string> warnings)
     {
-        var sources = new OptionSources(faults, warnings);
+        var sources = new OptionSources(errors, warnings);
         sources.ReadCommandLine(arguments);
         if (!sources.Help && !sources.Version)
         {
@@ -47,15 +47,15 @@ _warnings = warnings;
         return sources;
     }
 
-    public Stated? this[string name] => _stated.TryGetValue(name, out var stated) ? stated : null;
+    public Stated? this[string name] => _specified.TryGetValue(name, out var specified) ? specified : null;
 
     private void ReadCommandLine(IReadOnlyList<string> arguments)
     {
         for (var at = 0; at < arguments.Count; at++)
         {
             var argument = arguments[at];
-            var assigned = argument.IndexOf('=', StringComparison.Ordinal);
-            var flag = assigned < 0 ? argument : argument[..assigned];
+            var equalsSign = argument.IndexOf('=', StringComparison.Ordinal);
+            var flag = equalsSign < 0 ? argument : argument[..equalsSign];
             if (flag is "--help" or "-h" or "-?")
             {
                 Help = true;
@@ -67,27 +67,27 @@ _warnings = warnings;
             else if (Array.Find(OptionList.All, line => line.Flag == flag) is not { } option)
             {
                 var hint = NearestName.Hint(flag, OptionList.All.Select(line => line.Flag));
-                _faults.Add(flag.StartsWith('-')
+                _errors.Add(flag.StartsWith('-')
                     ? $"{flag} is not a known option{hint}"
                     : $"'{argument}' is an unexpected argument{hint}");
                 // Skip its value, if it has one, so that it is not reported as a second error.
-                at += assigned < 0 && flag.StartsWith('-') && HasValueAt(arguments, at + 1) ? 1 : 0;
+                at += equalsSign < 0 && flag.StartsWith('-') && HasValueAt(arguments, at + 1) ? 1 : 0;
             }
-            else if (assigned >= 0)
+            else if (equalsSign >= 0)
             {
-                State(option.Name, argument[(assigned + 1)..], flag);
+                Add(option.Name, argument[(equalsSign + 1)..], flag);
             }
             else if (option.Value is null)
             {
-                State(option.Name, "true", flag);
+                Add(option.Name, "true", flag);
             }
             else if (HasValueAt(arguments, at + 1))
             {
-                State(option.Name, arguments[++at], flag);
+                Add(option.Name, arguments[++at], flag);
             }
             else
             {
-                _faults.Add($"{flag} requires a value: {OptionList.Describe(option)}");
+                _errors.Add($"{flag} requires a value: {OptionList.Describe(option)}");
             }
         }
     }
@@ -95,11 +95,11 @@ _warnings = warnings;
     private static bool HasValueAt(IReadOnlyList<string> arguments, int at) =>
         at < arguments.Count && !arguments[at].StartsWith("--", StringComparison.Ordinal);
 
-    private void State(string name, string text, string where)
+    private void Add(string name, string text, string where)
     {
-        if (!TryState(name, text, where))
+        if (!TryAdd(name, text, where))
         {
-            _faults.Add($"{where} is specified twice");
+            _errors.Add($"{where} is specified twice");
         }
     }
 
@@ -107,7 +107,7 @@ _warnings = warnings;
     /// Stores a value unless the option has one. Values are trimmed, because a shell keeps the carriage returns of a
     /// file with Windows line ends. Paths are not trimmed but checked later, because a file may exist under that name.
     /// </summary>
-    private bool TryState(string name, string text, string where) => _stated.TryAdd(
+    private bool TryAdd(string name, string text, string where) => _specified.TryAdd(
         name, new Stated(Array.Exists(OptionList.All, line => line.Name == name && line.Value is "FILE" or "FOLDER") ? text : text.Trim(), where));
 
     private void ReadEnvironment(IDictionary environment)
@@ -122,12 +122,12 @@ _warnings = warnings;
 
             if (Array.Find(OptionList.All, line => line.Variable == variable) is { } option)
             {
-                TryState(option.Name, (string?)entry.Value ?? "", variable);
+                TryAdd(option.Name, (string?)entry.Value ?? "", variable);
             }
             else
             {
                 var hint = NearestName.Hint(variable, OptionList.All.Select(line => line.Variable));
-                _faults.Add($"{variable} is not a known variable{hint}");
+                _errors.Add($"{variable} is not a known variable{hint}");
             }
         }
     }
@@ -139,25 +139,25 @@ _warnings = warnings;
             return;
         }
 
-        var found = _faults.Count;
+        var errorsBefore = _errors.Count;
         try
         {
             var text = TextFile.Utf8(TextFile.ReadBytes(config.Text));
-            if (TextFile.Fault(text.Span) is { } fault)
+            if (TextFile.FindUtf8Error(text.Span) is { } error)
             {
-                _faults.Add($"{config.Where} {config.Text} {fault}");
+                _errors.Add($"{config.Source} {config.Text} {error}");
                 return;
             }
 
             using var file = JsonDocument.Parse(text, new JsonDocumentOptions { AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip });
             if (file.RootElement.ValueKind != JsonValueKind.Object)
             {
-                _faults.Add($"{config.Where} {config.Text} does not contain a JSON object");
+                _errors.Add($"{config.Source} {config.Text} does not contain a JSON object");
                 return;
             }
 
             // The file is readable, so the errors that follow must not mark it as unreadable.
-            found = int.MaxValue;
+            errorsBefore = int.MaxValue;
             var names = new HashSet<string>();
             foreach (var property in file.RootElement.EnumerateObject())
             {
@@ -166,20 +166,20 @@ _warnings = warnings;
         }
         catch (JsonException broken)
         {
-            _faults.Add($"{config.Where} {config.Text} is not valid JSON: "
+            _errors.Add($"{config.Source} {config.Text} is not valid JSON: "
                 + $"line {broken.LineNumber + 1}, byte {broken.BytePositionInLine + 1}");
         }
         catch (InvalidOperationException)
         {
-            _faults.Add($"{config.Where} {config.Text} has an unpaired surrogate (\\ud800 to \\udfff) in a string");
+            _errors.Add($"{config.Source} {config.Text} has an unpaired surrogate (\\ud800 to \\udfff) in a string");
         }
         catch (Exception unread) when (unread is IOException or UnauthorizedAccessException or ArgumentException)
         {
-            _faults.Add($"{config.Where} {config.Text} can't be read: {OneLine.Of(unread)}");
+            _errors.Add($"{config.Source} {config.Text} can't be read: {OneLine.Of(unread)}");
         }
         finally
         {
-            IsFileLost = _faults.Count > found;
+            IsFileUnreadable = _errors.Count > errorsBefore;
         }
     }
 
@@ -189,7 +189,7 @@ _warnings = warnings;
         if (Array.Find(OptionList.All, line => line.Name == property.Name && line != OptionList.Config) is not { } option)
         {
             var hint = NearestName.Hint(property.Name, OptionList.All.Select(line => line.Name));
-            _faults.Add($"{where} is not a known option{hint}");
+            _errors.Add($"{where} is not a known option{hint}");
             return;
         }
 
@@ -217,12 +217,12 @@ _warnings = warnings;
         };
         if (text is null)
         {
-            _faults.Add(option.Name == "members"
+            _errors.Add(option.Name == "members"
                 ? $"{where} must be an object: {{\"n1\": \"http://127.0.0.1:8001/127.0.0.1:7001\"}}"
                 : $"{where} must be a string, a number or a boolean");
             return;
         }
 
-        TryState(option.Name, text, where);
+        TryAdd(option.Name, text, where);
     }
 }

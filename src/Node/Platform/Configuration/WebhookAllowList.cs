@@ -26,15 +26,15 @@ public sealed class WebhookAllowList
 
     /// <summary>Parses a comma-separated list of names, addresses and networks.</summary>
     /// <param name="text">The option's value.</param>
-    /// <param name="fault">Called with the error of each invalid entry.</param>
-    public static WebhookAllowList Read(string text, Action<string> fault)
+    /// <param name="reportError">Called with the error of each invalid entry.</param>
+    public static WebhookAllowList Read(string text, Action<string> reportError)
     {
         List<Rule> rules = [];
         foreach (var entry in text.Split([',', ' ', '\t', '\r', '\n'], StringSplitOptions.RemoveEmptyEntries))
         {
             if (ReadRule(entry) is not { } rule)
             {
-                fault($"'{entry}' is not a host or network: write it without a path, as hooks.example.com, "
+                reportError($"'{entry}' is not a host or network: write it without a path, as hooks.example.com, "
                     + "*.example.com, 10.1.0.0/16 or http://10.1.2.3:8080");
                 continue;
             }
@@ -52,11 +52,11 @@ public sealed class WebhookAllowList
 
     /// <summary>Checks a URL as far as possible without resolving its host name.</summary>
     /// <returns>Why the URL is rejected; null if it is allowed.</returns>
-    public string? Refuse(Uri url)
+    public string? Validate(Uri url)
     {
         if (IsEmpty)
         {
-            return $"webhooks are off: start every node with {Option} {Advice(url)}";
+            return $"webhooks are off: start every node with {Option} {SuggestedEntry(url)}";
         }
 
         var host = HostOf(url);
@@ -67,26 +67,26 @@ public sealed class WebhookAllowList
 
         if (IPAddress.TryParse(host, out var address))
         {
-            return Refuse(url, address);
+            return Validate(url, address);
         }
 
         if (host == Localhost)
         {
-            return Refuse(url, IPAddress.IPv6Loopback) is null ? null : Refuse(url, IPAddress.Loopback);
+            return Validate(url, IPAddress.IPv6Loopback) is null ? null : Validate(url, IPAddress.Loopback);
         }
 
         var named = Array.FindAll(_rules, rule => rule.HasPort(url.Port) && rule.HasName(host));
         if (named.Length == 0)
         {
-            return $"{url.Authority} is not allowed: add {Advice(url)} to {Option} of every node";
+            return $"{url.Authority} is not allowed: add {SuggestedEntry(url)} to {Option} of every node";
         }
 
-        return url.Scheme == Uri.UriSchemeHttp && !Array.Exists(named, rule => rule.IsPlain) ? NeedsTls(url) : null;
+        return url.Scheme == Uri.UriSchemeHttp && !Array.Exists(named, rule => rule.AllowsHttp) ? NeedsTls(url) : null;
     }
 
     /// <summary>Checks an address that a URL contains, or that its host name resolves to.</summary>
     /// <returns>Why the node must not connect to it; null when it may.</returns>
-    public string? Refuse(Uri url, IPAddress address)
+    public string? Validate(Uri url, IPAddress address)
     {
         var host = HostOf(url);
 var reached = SpecialNetworks.Unwrap(address);
@@ -102,18 +102,18 @@ var reached = SpecialNetworks.Unwrap(address);
 
         if (networks.Length == 0 && named.Length == 0)
         {
-            return $"{url.Authority} is not allowed: add {Advice(url)} to {Option} of every node";
+            return $"{url.Authority} is not allowed: add {SuggestedEntry(url)} to {Option} of every node";
         }
 
         // Loopback traffic needs no encryption.
-        var mayBePlain = IPAddress.IsLoopback(address) || named.Concat(networks).Any(rule => rule.IsPlain);
-        return url.Scheme == Uri.UriSchemeHttp && !mayBePlain ? NeedsTls(url) : null;
+        var mayUseHttp = IPAddress.IsLoopback(address) || named.Concat(networks).Any(rule => rule.AllowsHttp);
+        return url.Scheme == Uri.UriSchemeHttp && !mayUseHttp ? NeedsTls(url) : null;
     }
 
     private static string NeedsTls(Uri url) =>
         $"a webhook needs https: use it, or add http://{url.Authority} to {Option} of every node";
 
-    private static string Advice(Uri url) =>
+    private static string SuggestedEntry(Uri url) =>
         url.Scheme == Uri.UriSchemeHttp && !url.IsLoopback ? $"http://{url.Host}" : url.Host;
 
     /// <summary>The host in ASCII; empty if it has characters that no name may have.</summary>
@@ -134,8 +134,8 @@ var reached = SpecialNetworks.Unwrap(address);
 
     private static Rule? ReadRule(string entry)
     {
-        var isPlain = entry.StartsWith("http://", StringComparison.OrdinalIgnoreCase);
-        var hasScheme = isPlain || entry.StartsWith("https://", StringComparison.OrdinalIgnoreCase);
+        var allowsHttp = entry.StartsWith("http://", StringComparison.OrdinalIgnoreCase);
+        var hasScheme = allowsHttp || entry.StartsWith("https://", StringComparison.OrdinalIgnoreCase);
         var host = (hasScheme ? entry[(entry.IndexOf('/', StringComparison.Ordinal) + 2)..] : entry).TrimEnd('/');
         var colon = host.LastIndexOf(':');
 var port = 0;
@@ -152,19 +152,19 @@ var port = 0;
 
         if (host.Contains('/', StringComparison.Ordinal))
         {
-            return IsWrittenOut(host.Split('/')[0]) && IPNetwork.TryParse(host, out var network)
-                ? new Rule(null, network, port, isPlain)
+            return IsCanonical(host.Split('/')[0]) && IPNetwork.TryParse(host, out var network)
+                ? new Rule(null, network, port, allowsHttp)
                 : null;
         }
 
         if (IPAddress.TryParse(host, out var address))
         {
-            return IsWrittenOut(host) ? new Rule(null, Single(SpecialNetworks.Unwrap(address)), port, isPlain) : null;
+            return IsCanonical(host) ? new Rule(null, Single(SpecialNetworks.Unwrap(address)), port, allowsHttp) : null;
         }
 
         if (host == "*")
         {
-            return new Rule(host, null, port, isPlain);
+            return new Rule(host, null, port, allowsHttp);
         }
 
         var star = host.StartsWith("*.", StringComparison.Ordinal) ? "*." : "";
@@ -172,7 +172,7 @@ var port = 0;
         return Uri.CheckHostName(name) == UriHostNameType.Dns
             && Uri.TryCreate($"https://{name}", UriKind.Absolute, out var url)
             && HostOf(url).Length > 0
-            ? new Rule(star + HostOf(url), null, port, isPlain)
+            ? new Rule(star + HostOf(url), null, port, allowsHttp)
             : null;
     }
 
@@ -180,12 +180,12 @@ var port = 0;
     /// Whether an address is IPv6, or IPv4 in canonical form. The parser reads <c>10.1</c> as 10.0.0.1 and
     /// <c>010.0.0.1</c> as 8.0.0.1, which users do not intend.
     /// </summary>
-    private static bool IsWrittenOut(string text) =>
+    private static bool IsCanonical(string text) =>
         IPAddress.TryParse(text, out var address)
         && (address.AddressFamily == AddressFamily.InterNetworkV6 || address.ToString() == text);
 
     /// <summary>One entry: a name or a network. Port 0 matches all ports.</summary>
-    private sealed record Rule(string? Name, IPNetwork? Network, int Port, bool IsPlain)
+    private sealed record Rule(string? Name, IPNetwork? Network, int Port, bool AllowsHttp)
     {
         public bool HasPort(int port) => Port == 0 || Port == port;
 

@@ -17,7 +17,7 @@ internal static class BareServer
     /// back, without changing threads: each change costs a wake-up, and on busy processors a wait. This is safe because
     /// no handler blocks its thread.
     /// </summary>
-    public static SocketTransportFactory Sockets(ILoggerFactory logging, long readAhead) =>
+    public static SocketTransportFactory CreateSocketTransport(ILoggerFactory logging, long readAhead) =>
         new(
             Options.Create(new SocketTransportOptions
             {
@@ -30,23 +30,23 @@ internal static class BareServer
     /// <summary>
     /// Enables TLS on an endpoint, or tracks the plaintext connections of a port that also offers TLS.
     /// </summary>
-    /// <param name="at">The endpoint.</param>
+    /// <param name="endpoint">The endpoint.</param>
     /// <param name="protection">The port's TLS settings; null if it has no TLS.</param>
     /// <param name="isSecure">Whether this is the port's TLS endpoint.</param>
-    public static void Protect(ListenOptions at, PortProtection? protection, bool isSecure)
+    public static void ConfigureTls(ListenOptions endpoint, PortProtection? protection, bool isSecure)
     {
         if (isSecure)
         {
-            Before(at, static connection => connection.Features.Set<IMemoryPoolFeature>(BlockPool.Instance));
-            _ = at.UseHttps(new TlsHandshakeCallbackOptions { OnConnection = _ => new(protection!.Tls()) });
+            UseOnConnection(endpoint, static connection => connection.Features.Set<IMemoryPoolFeature>(BlockPool.Instance));
+            _ = endpoint.UseHttps(new TlsHandshakeCallbackOptions { OnConnection = _ => new(protection!.Tls()) });
         }
-        else if (protection?.Clear is { } clear)
+        else if (protection?.Plaintext is { } clear)
         {
-            Before(at, clear.Add);
+            UseOnConnection(endpoint, clear.Add);
         }
     }
 
-    private static void Before(ListenOptions at, Action<ConnectionContext> act) => _ = at.Use(next => connection =>
+    private static void UseOnConnection(ListenOptions endpoint, Action<ConnectionContext> act) => _ = endpoint.Use(next => connection =>
     {
         act(connection);
         return next(connection);

@@ -6,7 +6,7 @@ using RaftCluster.Node.Platform.Budgets;
 namespace RaftCluster.Node.Platform.Connections;
 
 /// <summary>The result of receiving a request body.</summary>
-internal enum Receipt
+internal enum ReceiveStatus
 {
     /// <summary>The complete body was received.</summary>
     Whole,
@@ -27,35 +27,35 @@ internal enum Receipt
 /// unfinished.
 /// </summary>
 /// <param name="pool">The budget.</param>
-/// <param name="longestStall">How long a client may send nothing in the middle of a body.</param>
-internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan longestStall)
+/// <param name="maxStall">How long a client may send nothing in the middle of a body.</param>
+internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
 {
     /// <summary>
     /// A body up to this length needs no reservation: the fixed charge for each open request covers it.
     /// </summary>
-    public const int Free = 8 << 10;
+    public const int UnchargedBytes = 8 << 10;
 
     /// <summary>Kestrel itself ends a stream that stalls within its first block of this size.</summary>
     private const int Block = 4 << 10;
 
     /// <summary>The memory that parsing and validating need for one JSON value or name.</summary>
-    private const int PerToken = 32;
+    private const int BytesPerToken = 32;
 
     /// <summary>Creates the receiver of a node.</summary>
     public BodyReceiver(NodeBudgets budgets)
-        : this(budgets.Bodies, TimeSpan.FromSeconds(30)) => CountsCopies = budgets.Plan.Heap < 2L << 30;
+        : this(budgets.Bodies, TimeSpan.FromSeconds(30)) => CountsReplicas = budgets.Plan.Heap < 2L << 30;
 
     /// <summary>How long a client may send nothing in the middle of a body.</summary>
-    public TimeSpan LongestStall => longestStall;
+    public TimeSpan MaxStall => maxStall;
 
     /// <summary>
     /// Whether a long JSON body also reserves memory for the row and the log entry that are built from it. A large heap
     /// has enough spare memory for those.
     /// </summary>
-    public bool CountsCopies { get; init; }
+    public bool CountsReplicas { get; init; }
 
     /// <summary>The maximum that one request is charged, so that a single request fits in its owner's share.</summary>
-    private long LargestRequest => pool.Maximum / 8 * 3;
+    private long MaxRequestCharge => pool.Maximum / 8 * 3;
 
     /// <summary>
     /// Reports to the connection how many bytes of its body a request has consumed or reserved in total.
@@ -64,7 +64,7 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan longestStall)
     {
         if (bytes > Block && http.Features.Get<IHttp2StreamIdFeature>() is { } stream)
         {
-            http.Features.Get<HeldConnection>()?.Unread?.SetRead(stream.StreamId, bytes);
+            http.Features.Get<TrackedConnection>()?.Unread?.SetRead(stream.StreamId, bytes);
         }
     }
 
@@ -84,13 +84,13 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan longestStall)
     public bool TryReserveToParse(HttpContext http, string? owner, ReadOnlySpan<byte> json)
     {
         var tokens = json.Length <= Block ? 0L : json.Count((byte)',') + json.Count((byte)':') + json.Count((byte)'[');
-        var copies = CountsCopies && json.Length > MemoryBudget.Small ? 2L * json.Length : 0;
-        return TryReserveBeside(http, owner, Math.Min((tokens * PerToken) + copies, LargestRequest - json.Length));
+        var copies = CountsReplicas && json.Length > MemoryBudget.MaxSmallSize ? 2L * json.Length : 0;
+        return TryReserveExtra(http, owner, Math.Min((tokens * BytesPerToken) + copies, MaxRequestCharge - json.Length));
     }
 
     /// <summary>Reserves additional memory for what a request builds from its body, until the request ends.</summary>
-    public bool TryReserveBeside(HttpContext http, string? owner, long bytes) =>
-        bytes <= MemoryBudget.Small || Open(http, owner).TryResize(Math.Min(bytes, LargestRequest));
+    public bool TryReserveExtra(HttpContext http, string? owner, long bytes) =>
+        bytes <= MemoryBudget.MaxSmallSize || Open(http, owner).TryResize(Math.Min(bytes, MaxRequestCharge));
 
     /// <summary>
     /// Waits until all of a request's body is here, and leaves it in the request's reader. It stays reserved until the
@@ -98,10 +98,10 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan longestStall)
     /// </summary>
     /// <param name="http">The request.</param>
     /// <param name="owner">Whose share it counts against; null for that of the request's connection.</param>
-    /// <param name="longest">The maximum length of the body, in bytes.</param>
+    /// <param name="maxLength">The maximum length of the body, in bytes.</param>
     /// <param name="stop">Cancelled when the client is gone.</param>
-    public async ValueTask<(Receipt Receipt, ReadOnlySequence<byte> Body)> ReceiveAsync(
-        HttpContext http, string? owner, int longest, CancellationToken stop)
+    public async ValueTask<(ReceiveStatus Receipt, ReadOnlySequence<byte> Body)> ReceiveAsync(
+        HttpContext http, string? owner, int maxLength, CancellationToken stop)
     {
         var reader = http.Request.BodyReader;
         Reservation? memory = null;
@@ -112,31 +112,31 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan longestStall)
             {
                 var read = await reader.ReadAsync(stop);
                 var length = read.Buffer.Length;
-                var receipt = Receipt.Whole;
+                var status = ReceiveStatus.Whole;
                 ReportRead(http, length);
-                if (length > longest)
+                if (length > maxLength)
                 {
-                    receipt = Receipt.TooLong;
+                    status = ReceiveStatus.TooLong;
                 }
-                else if (length > Free && !(memory ??= Open(http, owner)).TryResize(length, Admission.OrAlone))
+                else if (length > UnchargedBytes && !(memory ??= Open(http, owner)).TryResize(length, Admission.OrAlone))
                 {
-                    receipt = Receipt.NoRoom;
+                    status = ReceiveStatus.NoRoom;
                 }
                 else if (read.IsCompleted)
                 {
-                    return (Receipt.Whole, read.Buffer);
+                    return (ReceiveStatus.Whole, read.Buffer);
                 }
                 else if (read.IsCanceled && stall is not null)
                 {
-                    receipt = Receipt.Stalled;
+                    status = ReceiveStatus.Stalled;
                 }
 
-                if (receipt != Receipt.Whole)
+                if (status != ReceiveStatus.Whole)
                 {
                     // Release the memory at once, so that some of many concurrent bodies can complete.
                     memory?.Dispose();
                     reader.AdvanceTo(read.Buffer.End);
-                    return (receipt, default);
+                    return (status, default);
                 }
 
                 reader.AdvanceTo(read.Buffer.Start, read.Buffer.End);
@@ -144,7 +144,7 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan longestStall)
                 {
                     stall ??= new Timer(static state => ((PipeReader)state!).CancelPendingRead(), reader,
                         Timeout.Infinite, Timeout.Infinite);
-                    stall.Change(longestStall, Timeout.InfiniteTimeSpan);
+                    stall.Change(maxStall, Timeout.InfiniteTimeSpan);
                 }
             }
         }

@@ -7,18 +7,18 @@ namespace RaftCluster.Node.Platform.Connections;
 /// Wraps a transport to limit its connections: each accepted connection must get a slot, or it is closed.
 /// </summary>
 /// <param name="transport">The transport that accepts the connections.</param>
-/// <param name="places">The port's slots.</param>
-internal sealed class BoundedTransport(IConnectionListenerFactory transport, ConnectionPlaces places)
+/// <param name="slots">The port's slots.</param>
+internal sealed class BoundedTransport(IConnectionListenerFactory transport, ConnectionSlots slots)
     : IConnectionListenerFactory, IConnectionListenerFactorySelector
 {
     /// <inheritdoc/>
-    public bool CanBind(EndPoint endpoint) => transport is not IConnectionListenerFactorySelector choosy || choosy.CanBind(endpoint);
+    public bool CanBind(EndPoint endpoint) => transport is not IConnectionListenerFactorySelector selector || selector.CanBind(endpoint);
 
     /// <inheritdoc/>
     public async ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default) =>
-        new Listener(await transport.BindAsync(endpoint, cancellationToken), places);
+        new Listener(await transport.BindAsync(endpoint, cancellationToken), slots);
 
-    private sealed class Listener(IConnectionListener listener, ConnectionPlaces places) : IConnectionListener
+    private sealed class Listener(IConnectionListener listener, ConnectionSlots slots) : IConnectionListener
     {
         public EndPoint EndPoint => listener.EndPoint;
 
@@ -26,9 +26,9 @@ internal sealed class BoundedTransport(IConnectionListenerFactory transport, Con
         {
             while (await listener.AcceptAsync(cancellationToken) is { } connection)
             {
-                if (await places.TakeAsync(connection) is { } held)
+                if (await slots.AcquireAsync(connection) is { } tracked)
                 {
-                    return held;
+                    return tracked;
                 }
             }
 

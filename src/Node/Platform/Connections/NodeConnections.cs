@@ -16,14 +16,14 @@ internal sealed class NodeConnections
         var log = logging.CreateLogger("RaftCluster.Node.Connections");
         Limits = limits;
         Budgets = new NodeBudgets(plan ?? MemoryPlan.OfProcess, limits.Files, limits.Http);
-        Http = new ConnectionPlaces("http", limits.Http, time, log)
+        Http = new ConnectionSlots("http", limits.Http, time, log)
         {
             Memory = Budgets.Connections,
             Handshakes = Budgets.Handshakes,
             UnreadInput = Budgets.UnreadInput,
-            Crowd = Budgets.Crowd,
+            CrowdThreshold = Budgets.CrowdThreshold,
         };
-        Peers = new ConnectionPlaces("peer", limits.Peers, time, log);
+        Peers = new ConnectionSlots("peer", limits.Peers, time, log);
     }
 
     /// <summary>The numbers of slots.</summary>
@@ -33,8 +33,8 @@ internal sealed class NodeConnections
     public NodeBudgets Budgets { get; }
 
     /// <summary>The slots for clients.</summary>
-    public ConnectionPlaces Http { get; }
+    public ConnectionSlots Http { get; }
 
     /// <summary>The slots for other nodes.</summary>
-    public ConnectionPlaces Peers { get; }
+    public ConnectionSlots Peers { get; }
 }

@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Platform.Connections;
 internal static partial class OpenFiles
 {
     /// <summary>The limit that is assumed if the system reports none.</summary>
-    public const long Unstated = 1 << 20;
+    public const long DefaultLimit = 1 << 20;
 
     // Linux's RLIMIT_NOFILE, on the processors that .NET runs on.
     private const int NumberOfFiles = 7;
@@ -23,12 +23,12 @@ internal static partial class OpenFiles
     {
         if (!OperatingSystem.IsLinux() || GetLimit(NumberOfFiles, out var limit) != 0)
         {
-            return Unstated;
+            return DefaultLimit;
         }
 
         var raised = limit with { Soft = limit.Hard };
         var soft = limit.Soft < limit.Hard && SetLimit(NumberOfFiles, in raised) == 0 ? raised.Soft : limit.Soft;
-        return (long)Math.Min(soft, Unstated);
+        return (long)Math.Min(soft, DefaultLimit);
     }
 
     [LibraryImport("libc", EntryPoint = "getrlimit")]

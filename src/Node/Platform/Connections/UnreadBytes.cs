@@ -10,16 +10,16 @@ namespace RaftCluster.Node.Platform.Connections;
 internal sealed class UnreadBytes(Reservation memory)
 {
     /// <summary>This many bytes need no reservation: the fixed charge for each connection covers them.</summary>
-    public const int Free = 16 << 10;
+    public const int UnchargedBytes = 16 << 10;
 
     private const int Step = 32 << 10;
 
     private readonly Dictionary<int, Counts> _streams = [];
     private long _total;
-    private TaskCompletionSource? _fewer;
+    private TaskCompletionSource? _bytesRead;
 
     /// <summary>Whether the connection has enough reserved, so that it may receive more.</summary>
-    public bool IsReserved => Volatile.Read(ref _total) <= Free + memory.Amount;
+    public bool IsReserved => Volatile.Read(ref _total) <= UnchargedBytes + memory.Amount;
 
     /// <summary>Counts the memory of a request's headers, until the request ends.</summary>
     /// <param name="stream">The request's stream.</param>
@@ -83,8 +83,8 @@ internal sealed class UnreadBytes(Reservation memory)
                 return null;
             }
 
-            _fewer ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-            return _fewer.Task;
+            _bytesRead ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            return _bytesRead.Task;
         }
     }
 
@@ -93,12 +93,12 @@ internal sealed class UnreadBytes(Reservation memory)
     {
         lock (_streams)
         {
-            _fewer?.SetResult();
-            _fewer = null;
+            _bytesRead?.SetResult();
+            _bytesRead = null;
         }
     }
 
-    private long Needed() => Math.Max(0, _total - Free + Step - 1) / Step * Step;
+    private long Needed() => Math.Max(0, _total - UnchargedBytes + Step - 1) / Step * Step;
 
     private void Set(int stream, Counts before, Counts after)
     {
@@ -106,10 +106,10 @@ internal sealed class UnreadBytes(Reservation memory)
         Change(after.Unread - before.Unread);
     }
 
-    private void Change(long more)
+    private void Change(long delta)
     {
-        _total += more;
-        if (more < 0)
+        _total += delta;
+        if (delta < 0)
         {
             memory.Resize(Math.Min(memory.Amount, Needed()));
             Wake();
@@ -118,6 +118,6 @@ internal sealed class UnreadBytes(Reservation memory)
 
     private readonly record struct Counts(long Headers, long Received, long Read)
     {
-        public long Unread => Math.Max(0, Headers + Math.Max(0, Received - Read) - BodyReceiver.Free);
+        public long Unread => Math.Max(0, Headers + Math.Max(0, Received - Read) - BodyReceiver.UnchargedBytes);
     }
 }

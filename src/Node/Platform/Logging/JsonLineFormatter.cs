@@ -35,9 +35,9 @@ internal sealed class JsonLineFormatter(TimeProvider time) : ConsoleFormatter(Fo
                 json.WriteString("span_id", trace.SpanId.ToHexString());
             }
 
-            if (logEntry.State is IReadOnlyList<KeyValuePair<string, object?>> parts)
+            if (logEntry.State is IReadOnlyList<KeyValuePair<string, object?>> arguments)
             {
-                Write(json, parts);
+                Write(json, arguments);
             }
 
             if (logEntry.Exception is { } exception)
@@ -52,10 +52,10 @@ internal sealed class JsonLineFormatter(TimeProvider time) : ConsoleFormatter(Fo
         textWriter.Write('\n');
     }
 
-    private static void Write(Utf8JsonWriter json, IReadOnlyList<KeyValuePair<string, object?>> parts)
+    private static void Write(Utf8JsonWriter json, IReadOnlyList<KeyValuePair<string, object?>> arguments)
     {
         json.WriteStartObject("data");
-        foreach (var (name, value) in parts)
+        foreach (var (name, value) in arguments)
         {
             if (name != "{OriginalFormat}")
             {

@@ -6,8 +6,8 @@ namespace RaftCluster.Node.Platform.Logging;
 /// Holds the minimum log level. SIGUSR1 switches a running node to debug, and the next one switches it back. That
 /// avoids a restart, after which the problem may be gone.
 /// </summary>
-/// <param name="stated">The level from the options.</param>
-internal sealed partial class LevelSwitch(LogLevel stated) : Microsoft.Extensions.Options.IOptionsMonitor<LoggerFilterOptions>
+/// <param name="configured">The level from the options.</param>
+internal sealed partial class LevelSwitch(LogLevel configured) : Microsoft.Extensions.Options.IOptionsMonitor<LoggerFilterOptions>
 {
     /// <summary>SIGUSR1, by its number on Linux.</summary>
     private const PosixSignal Signal = (PosixSignal)10;
@@ -29,7 +29,7 @@ internal sealed partial class LevelSwitch(LogLevel stated) : Microsoft.Extension
         }
     }
 
-    private LogLevel Level => _isDetailed ? LogLevel.Debug : stated;
+    private LogLevel Level => _isDetailed ? LogLevel.Debug : configured;
 
     /// <summary>Registers the signal handler.</summary>
     /// <param name="log">Gets a message at each switch.</param>

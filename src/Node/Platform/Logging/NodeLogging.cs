@@ -17,8 +17,8 @@ internal static class NodeLogging
     /// <param name="options">The node's options.</param>
     /// <param name="time">The clock.</param>
     /// <param name="levels">The minimum log level.</param>
-    /// <param name="beside">An additional provider for the same messages; null for none.</param>
-    public static ILoggerFactory Create(NodeOptions options, TimeProvider time, LevelSwitch levels, ILoggerProvider? beside = null)
+    /// <param name="additional">An additional provider for the same messages; null for none.</param>
+    public static ILoggerFactory Create(NodeOptions options, TimeProvider time, LevelSwitch levels, ILoggerProvider? additional = null)
     {
         ConsoleFormatter formatter = options.LogFormat == LogFormat.Json ? new JsonLineFormatter(time) : new LineFormatter(time);
         var console = new ConsoleLoggerProvider(
@@ -28,8 +28,8 @@ internal static class NodeLogging
                 FormatterName = formatter.Name,
             }),
             [formatter]);
-        FailStop.WriteOutFirst(console);
-        var factory = new LoggerFactory(beside is null ? [] : [beside], levels);
+        FailStop.FlushBeforeExit(console);
+        var factory = new LoggerFactory(additional is null ? [] : [additional], levels);
         // A provider that is added this way is disposed with the factory, which flushes the last lines. The additional
         // one belongs to the caller.
         factory.AddProvider(console);

@@ -10,10 +10,10 @@ internal abstract class RpcMethod
     public int Number { get; set; }
 
     /// <summary>Whether it reads or writes rows. Such calls count as the node's load.</summary>
-    public bool IsOfRows => Name.StartsWith("KV/", StringComparison.Ordinal) && Name != "KV/Compact";
+    public bool AccessesRows => Name.StartsWith("KV/", StringComparison.Ordinal) && Name != "KV/Compact";
 
     /// <summary>Whether it writes rows.</summary>
-    public bool IsWrite => IsOfRows && Name is not ("KV/Range" or "KV/RangeStream");
+    public bool IsWrite => AccessesRows && Name is not ("KV/Range" or "KV/RangeStream");
 
     /// <summary>Whether its client, or the node, sends more than one message.</summary>
     public virtual bool IsStream => false;

@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Platform.Security;
 internal sealed partial class AdminTokens
 {
     /// <summary>The minimum length of a token. A shorter one could be guessed.</summary>
-    public const int ShortestLength = 20;
+    public const int MinLength = 20;
 
     private readonly WatchedFiles<Set> _files;
 
@@ -43,7 +43,7 @@ internal sealed partial class AdminTokens
     }
 
     /// <summary>The token that this node presents to other nodes.</summary>
-    public string Own => _files.Current.First;
+    public string NodeToken => _files.Current.First;
 
     /// <summary>
     /// Whether a token is in the file. The comparison takes constant time, so it does not reveal how much of a token is
@@ -82,32 +82,32 @@ internal sealed partial class AdminTokens
             var tokens = new List<string>();
             foreach (var (number, token) in TokenLines.Of(text))
             {
-                if (token.Length >= ShortestLength && !token.AsSpan().ContainsAnyExceptInRange('!', '~'))
+                if (token.Length >= MinLength && !token.AsSpan().ContainsAnyExceptInRange('!', '~'))
                 {
                     tokens.Add(token);
                     continue;
                 }
 
                 // Never include the line's content, because the message is logged.
-                var wrong = $"{file} holds no token in line {number}: {ShortestLength} characters or more of ASCII are "
+                var error = $"{file} holds no token in line {number}: {MinLength} characters or more of ASCII are "
                     + "expected, without spaces. A comment begins with #";
                 if (isFirst)
                 {
-                    throw new InvalidDataException(wrong);
+                    throw new InvalidDataException(error);
                 }
 
-                LogSkipped(log, wrong);
+                LogSkipped(log, error);
             }
 
             return tokens.Count > 0
                 ? new Set(tokens[0], [.. tokens.Select(token => SHA256.HashData(Encoding.UTF8.GetBytes(token)))])
                 : throw new InvalidDataException(
                     $"{file} holds no token: one a line is expected, as 'openssl rand -hex 32' makes them"
-                    + NameComment(text));
+                    + DescribeLikelyToken(text));
         }
 
         /// <summary>Describes the comment line that was most likely meant as a token, for the error message.</summary>
-        private static string NameComment(string text)
+        private static string DescribeLikelyToken(string text)
         {
             var lines = text.ReplaceLineEndings("\n").Split('\n');
             var longest = lines.Where(line => line.Any(char.IsLetterOrDigit) && !TokenLines.Of(line).Any())

@@ -7,7 +7,7 @@ using RaftCluster.Shared;
 namespace RaftCluster.Node.Platform.Security;
 
 /// <summary>A node's certificate with its key, and the CAs that it trusts.</summary>
-/// <param name="Own">The node's certificate.</param>
+/// <param name="Certificate">The node's certificate.</param>
 /// <param name="Context">
 /// The certificate with its key and intermediate certificates, as TLS connections need them.
 /// </param>
@@ -17,7 +17,7 @@ namespace RaftCluster.Node.Platform.Security;
 /// </param>
 /// <param name="Unreadable">Descriptions of the certificates in the files that can't be parsed.</param>
 internal sealed record CertificateSet(
-    X509Certificate2 Own,
+    X509Certificate2 Certificate,
     SslStreamCertificateContext Context,
     X509Certificate2Collection Authorities,
     string? Name,
@@ -29,10 +29,10 @@ internal sealed record CertificateSet(
     /// <exception cref="InvalidDataException">A file's content is invalid. The message names the file.</exception>
     public static CertificateSet Read(TlsOptions files, byte[][] contents)
     {
-        var shown = PemFile.Read(contents[0]);
+        var presented = PemFile.Read(contents[0]);
 var authorities = PemFile.Read(contents[2]);
-        var chain = Certificates(files.Certificate, shown);
-        var own = NodeKey.Join(files, chain, contents[1]);
+        var chain = Certificates(files.Certificate, presented);
+        var own = NodeKey.PairWithCertificate(files, chain, contents[1]);
         if (files.Name is { } name && !own.MatchesHostname(name, allowCommonName: false))
         {
             throw new InvalidDataException($"{files.Certificate} does not name {name}, as --tls-name says that every node's certificate does");
@@ -50,7 +50,7 @@ var authorities = PemFile.Read(contents[2]);
             Certificates(files.Authorities, authorities),
             files.Name,
             [
-                .. shown.Unreadable.Select(which => $"{files.Certificate}: {which}"),
+                .. presented.Unreadable.Select(which => $"{files.Certificate}: {which}"),
                 .. authorities.Unreadable.Select(which => $"{files.Authorities}: {which}"),
             ]);
     }
@@ -58,12 +58,12 @@ var authorities = PemFile.Read(contents[2]);
     /// <summary>
     /// Checks that a peer's certificate is valid now, is signed by one of the nodes' CAs, and has the required name.
     /// </summary>
-    /// <param name="shown">The certificate that the peer presented; null for none.</param>
+    /// <param name="presented">The certificate that the peer presented; null for none.</param>
     /// <param name="sent">The chain that the peer sent with it.</param>
     /// <returns>Why it is not trusted; null if it is.</returns>
-    public string? Distrust(X509Certificate? shown, X509Chain? sent) 
+    public string? Validate(X509Certificate? presented, X509Chain? sent) 
 {
-if (shown is not X509Certificate2 certificate)
+if (presented is not X509Certificate2 certificate)
 {
 return "it shows no certificate";
 }
@@ -83,25 +83,25 @@ return $"its certificate, {certificate.Subject}, is no node's: it does not name 
 
     /// <summary>The errors of a certificate's chain to the nodes' CAs; empty if it is trusted.</summary>
     /// <param name="certificate">The certificate.</param>
-    /// <param name="between">The intermediate certificates.</param>
-    public X509ChainStatus[] StatusOf(X509Certificate2 certificate, X509Certificate2Collection? between) =>
-        StatusOf(certificate, Authorities, [.. between ?? []]);
+    /// <param name="intermediates">The intermediate certificates.</param>
+    public X509ChainStatus[] StatusOf(X509Certificate2 certificate, X509Certificate2Collection? intermediates) =>
+        StatusOf(certificate, Authorities, [.. intermediates ?? []]);
 
     /// <summary>The errors of a certificate's chain to the given CAs; empty if it is trusted.</summary>
     /// <param name="certificate">The certificate.</param>
     /// <param name="authorities">The CAs.</param>
-    /// <param name="between">The intermediate certificates.</param>
-    /// <param name="use">The extended key usage that it must have, if it lists any; null for any usage.</param>
+    /// <param name="intermediates">The intermediate certificates.</param>
+    /// <param name="usage">The extended key usage that it must have, if it lists any; null for any usage.</param>
     public static X509ChainStatus[] StatusOf(
-        X509Certificate2 certificate, X509Certificate2Collection authorities, X509Certificate2[] between, Oid? use = null)
+        X509Certificate2 certificate, X509Certificate2Collection authorities, X509Certificate2[] intermediates, Oid? usage = null)
     {
         using var chain = new X509Chain();
         chain.ChainPolicy.TrustMode = X509ChainTrustMode.CustomRootTrust;
         chain.ChainPolicy.CustomTrustStore.AddRange(authorities);
-        chain.ChainPolicy.ExtraStore.AddRange(between);
-        if (use is not null)
+        chain.ChainPolicy.ExtraStore.AddRange(intermediates);
+        if (usage is not null)
         {
-            _ = chain.ChainPolicy.ApplicationPolicy.Add(use);
+            _ = chain.ChainPolicy.ApplicationPolicy.Add(usage);
         }
 
         // There is no revocation. A stolen key is excluded by replacing the CA: docs/operate/security.md.

@@ -7,8 +7,8 @@ namespace RaftCluster.Node.Platform.Security;
 
 /// <summary>The result of validating a client's certificate.</summary>
 /// <param name="Name">Its common name if it is trusted; otherwise null.</param>
-/// <param name="Doubt">Why it is not trusted; null if it is.</param>
-internal sealed record ClientIdentity(string? Name, string? Doubt);
+/// <param name="Error">Why it is not trusted; null if it is.</param>
+internal sealed record ClientIdentity(string? Name, string? Error);
 
 /// <summary>
 /// Authenticates clients by their certificates, against the CAs of <c>--tls-client-ca</c>. A client's identity is the
@@ -21,7 +21,7 @@ internal sealed class ClientAuthorities
     private static readonly Oid _clientAuthentication = new("1.3.6.1.5.5.7.3.2");
 
     private readonly WatchedFiles<X509Certificate2Collection> _files;
-    private readonly ConditionalWeakTable<X509Certificate2, Known> _known = [];
+    private readonly ConditionalWeakTable<X509Certificate2, Known> _cache = [];
 
     /// <summary>Reads the file, and reads it again when it changes.</summary>
     /// <param name="file">The file.</param>
@@ -45,32 +45,32 @@ internal sealed class ClientAuthorities
     /// Identifies the client that presented a certificate. When the CAs are replaced, the result changes for open
     /// connections too.
     /// </summary>
-    /// <param name="shown">The certificate.</param>
+    /// <param name="presented">The certificate.</param>
     /// <param name="sent">The chain that was sent at the handshake; null in later calls.</param>
-    public ClientIdentity Identify(X509Certificate2 shown, X509Chain? sent = null)
+    public ClientIdentity Identify(X509Certificate2 presented, X509Chain? sent = null)
     {
         var authorities = _files.Current;
-        if (_known.TryGetValue(shown, out var known) && ReferenceEquals(known.By, authorities))
+        if (_cache.TryGetValue(presented, out var cached) && ReferenceEquals(cached.Authorities, authorities))
         {
-            return known.Identity;
+            return cached.Identity;
         }
 
         // Copy the intermediate certificates, because the handshake's own do not outlive it.
-        var between = known?.Between ?? [.. (sent?.ChainPolicy.ExtraStore ?? []).Select(one => X509CertificateLoader.LoadCertificate(one.RawData))];
-        var status = CertificateSet.StatusOf(shown, authorities, between, _clientAuthentication);
+        var intermediates = cached?.Intermediates ?? [.. (sent?.ChainPolicy.ExtraStore ?? []).Select(one => X509CertificateLoader.LoadCertificate(one.RawData))];
+        var status = CertificateSet.StatusOf(presented, authorities, intermediates, _clientAuthentication);
         ClientIdentity identity;
         if (status.Length > 0)
         {
-            identity = new ClientIdentity(null, $"the certificate of {shown.Subject} is not to be trusted: {string.Join("; ", status.Select(one => one.StatusInformation.Trim()))}");
+            identity = new ClientIdentity(null, $"the certificate of {presented.Subject} is not to be trusted: {string.Join("; ", status.Select(one => one.StatusInformation.Trim()))}");
         }
         else
         {
-            identity = NameOf(shown) is { } name
+            identity = NameOf(presented) is { } name
                 ? new ClientIdentity(name, null)
-                : new ClientIdentity(null, $"the certificate of {shown.Subject} has no common name");
+                : new ClientIdentity(null, $"the certificate of {presented.Subject} has no common name");
         }
 
-        _known.AddOrUpdate(shown, new Known(authorities, between, identity));
+        _cache.AddOrUpdate(presented, new Known(authorities, intermediates, identity));
         return identity;
     }
 
@@ -79,5 +79,5 @@ internal sealed class ClientAuthorities
         .Select(static part => part.GetSingleElementValue())
         .FirstOrDefault(static name => !string.IsNullOrEmpty(name));
 
-    private sealed record Known(X509Certificate2Collection By, X509Certificate2[] Between, ClientIdentity Identity);
+    private sealed record Known(X509Certificate2Collection Authorities, X509Certificate2[] Intermediates, ClientIdentity Identity);
 }

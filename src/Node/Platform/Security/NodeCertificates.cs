@@ -14,18 +14,18 @@ namespace RaftCluster.Node.Platform.Security;
 internal sealed partial class NodeCertificates : IPeerProtection
 {
     private readonly WatchedFiles<CertificateSet> _files;
-    private readonly ClearCallers? _clear;
+    private readonly PlaintextCallers? _plaintextCallers;
     private readonly ILogger _log;
-    private string? _lastDoubt;
+    private string? _lastError;
     private Member? _self;
 
     private NodeCertificates(TlsOptions options, TimeProvider time, ILogger log)
     {
-        _clear = options.IsOptional ? new ClearCallers(time, log) : null;
+        _plaintextCallers = options.IsOptional ? new PlaintextCallers(time, log) : null;
 _log = log;
         Clients = options.ClientAuthorities is { } clients ? new ClientAuthorities(clients, options.IsClientRequired, time, log) : null;
         _files = new WatchedFiles<CertificateSet>(
-            [options.Certificate, options.Key, options.Authorities], contents => CertificateSet.Read(options, contents), time, log, Worse);
+            [options.Certificate, options.Key, options.Authorities], contents => CertificateSet.Read(options, contents), time, log, FindNewProblems);
         Warn(_ => true);
     }
 
@@ -44,17 +44,17 @@ _log = log;
     /// Sets this node's id and addresses, once they are known. From then on a replacement certificate that names
     /// another node is rejected.
     /// </summary>
-    public void BeOf(Member self)
+    public void SetSelf(Member self)
     {
         _self = self;
-        Warn(reason => reason is CertificateDoubts.Reason.Node or CertificateDoubts.Reason.Address);
+        Warn(reason => reason is CertificateProblems.Reason.Node or CertificateProblems.Reason.Address);
     }
 
     /// <summary>The certificate that this node presents now.</summary>
-    public X509Certificate2 Own => _files.Current.Own;
+    public X509Certificate2 Certificate => _files.Current.Certificate;
 
     /// <summary>Whether plaintext connections are accepted too.</summary>
-    public bool IsOptional => _clear is not null;
+    public bool IsOptional => _plaintextCallers is not null;
 
     /// <summary>The CAs of clients' certificates; null if clients present none.</summary>
     public ClientAuthorities? Clients { get; }
@@ -67,11 +67,11 @@ _log = log;
         {
             ServerCertificateContext = _files.Current.Context,
             ClientCertificateRequired = true,
-            RemoteCertificateValidationCallback = (_, shown, chain, _) => Takes(Clients, shown as X509Certificate2, chain),
+            RemoteCertificateValidationCallback = (_, shown, chain, _) => AcceptsClient(Clients, shown as X509Certificate2, chain),
             // A resumed session has no certificate chain.
             AllowTlsResume = false,
         },
-        _clear);
+        _plaintextCallers);
 
     /// <summary>
     /// The TLS settings of the peer port. A peer must present a certificate from one of the nodes' CAs.
@@ -81,9 +81,9 @@ _log = log;
         {
             ServerCertificateContext = _files.Current.Context,
             ClientCertificateRequired = true,
-            RemoteCertificateValidationCallback = (_, shown, chain, _) => Tell("a node that calls", _files.Current.Distrust(shown, chain)) is null,
+            RemoteCertificateValidationCallback = (_, shown, chain, _) => LogRejection("a node that calls", _files.Current.Validate(shown, chain)) is null,
         },
-        _clear);
+        _plaintextCallers);
 
     /// <summary>The TLS settings for calling other nodes' HTTP API.</summary>
     /// <param name="known">
@@ -91,17 +91,17 @@ _log = log;
     /// </param>
     public SslClientAuthenticationOptions ToNodes(Func<IEnumerable<Member>> known) => new()
     {
-        RemoteCertificateValidationCallback = (asked, shown, chain, _) => _files.Current.Distrust(shown, chain) is null
+        RemoteCertificateValidationCallback = (sender, shown, chain, _) => _files.Current.Validate(shown, chain) is null
             && shown is X509Certificate2 certificate
-            && (Names(certificate, ((SslStream)asked).TargetHostName) || known().Any(member => IsOf(certificate, member.Id, member))),
-        LocalCertificateSelectionCallback = Show,
+            && (MatchesHost(certificate, ((SslStream)sender).TargetHostName) || known().Any(member => BelongsTo(certificate, member.Id, member))),
+        LocalCertificateSelectionCallback = SelectClientCertificate,
     };
 
     /// <summary>The TLS settings for calling this node over loopback, which its certificate need not name.</summary>
     public SslClientAuthenticationOptions ToItself() => new()
     {
-        RemoteCertificateValidationCallback = (_, shown, chain, _) => _files.Current.Distrust(shown, chain) is null,
-        LocalCertificateSelectionCallback = Show,
+        RemoteCertificateValidationCallback = (_, shown, chain, _) => _files.Current.Validate(shown, chain) is null,
+        LocalCertificateSelectionCallback = SelectClientCertificate,
     };
 
     /// <inheritdoc/>
@@ -111,7 +111,7 @@ _log = log;
     public async ValueTask<Stream> ProtectAsync(Stream connection, Member to, CancellationToken token)
     {
         var set = _files.Current;
-        string? doubt = null;
+        string? error = null;
         var secured = new SslStream(connection);
         try
         {
@@ -120,15 +120,15 @@ _log = log;
                 {
                     ClientCertificateContext = set.Context,
                     RemoteCertificateValidationCallback = (_, shown, chain, _) =>
-                        (doubt = set.Distrust(shown, chain) ?? Doubt(shown as X509Certificate2, to.Id, to)) is null,
+                        (error = set.Validate(shown, chain) ?? CheckCaller(shown as X509Certificate2, to.Id, to)) is null,
                 },
                 token).ConfigureAwait(false);
             return secured;
         }
-        catch (AuthenticationException refused)
+        catch (AuthenticationException rejected)
         {
             await secured.DisposeAsync().ConfigureAwait(false);
-            throw new IOException(Tell(to.Id, doubt) ?? OneLine.Of(refused), refused);
+            throw new IOException(LogRejection(to.Id, error) ?? OneLine.Of(rejected), rejected);
         }
         catch
         {
@@ -138,57 +138,57 @@ _log = log;
     }
 
     /// <inheritdoc/>
-    public string? Doubt(X509Certificate2? shown, string caller, Member? known) => shown switch
+    public string? CheckCaller(X509Certificate2? certificate, string caller, Member? known) => certificate switch
     {
         null => IsOptional ? null : $"{caller} shows no certificate",
-        _ when IsOf(shown, caller, known) => null,
-        _ => $"the certificate that {caller} shows names {string.Join(", ", NamesOf(shown))}, and not {caller}"
+        _ when BelongsTo(certificate, caller, known) => null,
+        _ => $"the certificate that {caller} shows names {string.Join(", ", NamesOf(certificate))}, and not {caller}"
             + (known is null ? "" : $" or {known.Url.Host}"),
     };
 
     /// <summary>Selects this node's certificate as the client certificate, for nodes that require one.</summary>
-    private X509Certificate2 Show(object asked, string host, X509CertificateCollection own, X509Certificate? remote, string[] issuers) => _files.Current.Own;
+    private X509Certificate2 SelectClientCertificate(object sender, string host, X509CertificateCollection own, X509Certificate? remote, string[] issuers) => _files.Current.Certificate;
 
     /// <summary>
     /// Whether a client's handshake is accepted. If certificates are not required, a bad one is reported in the
     /// response, which says more than a failed connection. Other nodes are clients too.
     /// </summary>
-    private bool Takes(ClientAuthorities clients, X509Certificate2? shown, X509Chain? chain)
+    private bool AcceptsClient(ClientAuthorities clients, X509Certificate2? shown, X509Chain? chain)
     {
-        var doubt = shown is null ? "it shows no certificate" : clients.Identify(shown, chain).Doubt;
-        return doubt is null || !clients.IsRequired || IsOfNode(shown, chain) || Tell("a client", doubt) is null;
+        var error = shown is null ? "it shows no certificate" : clients.Identify(shown, chain).Error;
+        return error is null || !clients.IsRequired || IsNodeCertificate(shown, chain) || LogRejection("a client", error) is null;
     }
 
-    private bool IsOfNode(X509Certificate2? shown, X509Chain? sent)
+    private bool IsNodeCertificate(X509Certificate2? shown, X509Chain? sent)
     {
         var set = _files.Current;
-        if (shown is null || set.Distrust(shown, sent) is null)
+        if (shown is null || set.Validate(shown, sent) is null)
         {
             return shown is not null;
         }
 
         // Nodes send no intermediates here, so try this node's own, which are usually the same.
         return CertificateSet.StatusOf(shown, set.Authorities, [.. set.Context.IntermediateCertificates]).Length == 0
-            && (set.Name is null || Names(shown, set.Name));
+            && (set.Name is null || MatchesHost(shown, set.Name));
     }
 
     /// <summary>
     /// Logs a validation error and returns it. A repeat of the last one is not logged, because a rejected peer keeps
     /// retrying.
     /// </summary>
-    private string? Tell(string who, string? doubt)
+    private string? LogRejection(string who, string? error)
     {
-        if (doubt is not null && Interlocked.Exchange(ref _lastDoubt, doubt) != doubt)
+        if (error is not null && Interlocked.Exchange(ref _lastError, error) != error)
         {
-            LogDoubt(_log, who, doubt);
+            LogDoubt(_log, who, error);
         }
 
-        return doubt;
+        return error;
     }
 
-    private void Warn(Func<CertificateDoubts.Reason, bool> about)
+    private void Warn(Func<CertificateProblems.Reason, bool> about)
     {
-        foreach (var (reason, text) in CertificateDoubts.Of(_files.Current, _self))
+        foreach (var (reason, text) in CertificateProblems.Of(_files.Current, _self))
         {
             if (about(reason))
             {
@@ -201,18 +201,18 @@ _log = log;
     /// Why a replacement certificate is rejected: it has a kind of problem that the current one does not have. Null if
     /// it may be used.
     /// </summary>
-    private string? Worse(CertificateSet now, CertificateSet next)
+    private string? FindNewProblems(CertificateSet now, CertificateSet next)
     {
-        var had = CertificateDoubts.Of(now, _self).Select(doubt => doubt.Reason).ToHashSet();
-        var worse = CertificateDoubts.Of(next, _self).Where(doubt => !had.Contains(doubt.Reason)).Select(doubt => doubt.Text).ToList();
-        return worse.Count == 0 ? null : string.Join("; ", worse);
+        var had = CertificateProblems.Of(now, _self).Select(error => error.Reason).ToHashSet();
+        var newProblems = CertificateProblems.Of(next, _self).Where(error => !had.Contains(error.Reason)).Select(error => error.Text).ToList();
+        return newProblems.Count == 0 ? null : string.Join("; ", newProblems);
     }
 
-    internal static bool IsOf(X509Certificate2 certificate, string id, Member? member) =>
-        Names(certificate, id)
-        || (member is not null && (Names(certificate, member.Url.Host) || Names(certificate, member.Peer.Host)));
+    internal static bool BelongsTo(X509Certificate2 certificate, string id, Member? member) =>
+        MatchesHost(certificate, id)
+        || (member is not null && (MatchesHost(certificate, member.Url.Host) || MatchesHost(certificate, member.Peer.Host)));
 
-    internal static bool Names(X509Certificate2 certificate, string host) =>
+    internal static bool MatchesHost(X509Certificate2 certificate, string host) =>
         Uri.CheckHostName(host) != UriHostNameType.Unknown && certificate.MatchesHostname(host.Trim('[', ']'), allowCommonName: false);
 
     internal static IEnumerable<string> NamesOf(X509Certificate2 certificate)

@@ -16,27 +16,27 @@ internal static class NodeKey
     /// <exception cref="InvalidDataException">
     /// The file has no usable key, or the key of another certificate.
     /// </exception>
-    public static X509Certificate2 Join(TlsOptions files, X509Certificate2Collection certificates, byte[] content)
+    public static X509Certificate2 PairWithCertificate(TlsOptions files, X509Certificate2Collection certificates, byte[] content)
     {
         var key = PemFile.TextOf(content);
         foreach (var certificate in certificates)
         {
             try
             {
-                var own = X509Certificate2.CreateFromPem(certificate.ExportCertificatePem(), key);
+                var paired = X509Certificate2.CreateFromPem(certificate.ExportCertificatePem(), key);
                 certificates.Remove(certificate);
-                return own;
+                return paired;
             }
-            catch (Exception wrong) when (wrong is CryptographicException or ArgumentException)
+            catch (Exception mismatch) when (mismatch is CryptographicException or ArgumentException)
             {
                 // The key is for another certificate, or invalid. If none matches, the error below says which.
             }
         }
 
-        throw new InvalidDataException($"{files.Key} {Fault(files, certificates, key)}");
+        throw new InvalidDataException($"{files.Key} {DescribeError(files, certificates, key)}");
     }
 
-    private static string Fault(TlsOptions files, X509Certificate2Collection certificates, string key) 
+    private static string DescribeError(TlsOptions files, X509Certificate2Collection certificates, string key) 
 {
 if (string.IsNullOrWhiteSpace(key))
 {

@@ -64,15 +64,15 @@ internal sealed record NodeSecurity(NodeCertificates? Certificates, AdminTokens?
     /// Whether a request was really forwarded by another node. Anybody can claim that, but nodes also present the
     /// nodes' token.
     /// </summary>
-    public bool IsOfNode(HttpRequest request) => Admins is null
-        || (AuthenticationHeaderValue.TryParse(request.Headers.ProxyAuthorization.ToString(), out var shown) && Admins.Has(shown.Parameter ?? ""));
+    public bool IsFromNode(HttpRequest request) => Admins is null
+        || (AuthenticationHeaderValue.TryParse(request.Headers.ProxyAuthorization.ToString(), out var presented) && Admins.Has(presented.Parameter ?? ""));
 
     /// <summary>Adds the nodes' token to a request that this node forwards for a client.</summary>
-    public void Vouch(HttpRequestMessage request)
+    public void AuthorizeAsProxy(HttpRequestMessage request)
     {
         if (Admins is not null)
         {
-            request.Headers.ProxyAuthorization = new AuthenticationHeaderValue("Bearer", Admins.Own);
+            request.Headers.ProxyAuthorization = new AuthenticationHeaderValue("Bearer", Admins.NodeToken);
         }
     }
 
@@ -81,7 +81,7 @@ internal sealed record NodeSecurity(NodeCertificates? Certificates, AdminTokens?
     {
         if (Admins is not null)
         {
-            request.Headers.Authorization = new AuthenticationHeaderValue("Bearer", Admins.Own);
+            request.Headers.Authorization = new AuthenticationHeaderValue("Bearer", Admins.NodeToken);
         }
     }
 }

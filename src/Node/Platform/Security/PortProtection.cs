@@ -6,5 +6,5 @@ namespace RaftCluster.Node.Platform.Security;
 /// <param name="Tls">
 /// Creates the options for each handshake: the certificate to present, and what to require of the client.
 /// </param>
-/// <param name="Clear">Records plaintext connections, which are then accepted too; null if they are not.</param>
-internal sealed record PortProtection(Func<SslServerAuthenticationOptions> Tls, ClearCallers? Clear);
+/// <param name="Plaintext">Records plaintext connections, which are then accepted too; null if they are not.</param>
+internal sealed record PortProtection(Func<SslServerAuthenticationOptions> Tls, PlaintextCallers? Plaintext);

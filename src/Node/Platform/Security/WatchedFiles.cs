@@ -10,21 +10,21 @@ namespace RaftCluster.Node.Platform.Security;
 internal sealed partial class WatchedFiles<T>
     where T : class
 {
-    private static readonly TimeSpan _between = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromSeconds(5);
 
     // Poll faster in fallback, because the files may have been read in the middle of their replacement.
-    private static readonly TimeSpan _betweenInFallback = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan _fallbackPollInterval = TimeSpan.FromMilliseconds(100);
 
     private readonly string[] _files;
     private readonly Func<byte[][], T> _read;
-    private readonly Func<T, T, string?>? _refuse;
+    private readonly Func<T, T, string?>? _validateChange;
     private readonly TimeProvider _time;
     private readonly ILogger _log;
-    private readonly Lock _one = new();
+    private readonly Lock _gate = new();
     private byte[][] _contents;
     private volatile T _current;
     private volatile bool _isInFallback;
-    private long _lookedAt;
+    private long _polledAt;
     private string? _lastReason;
 
     /// <summary>Reads the files.</summary>
@@ -34,20 +34,20 @@ internal sealed partial class WatchedFiles<T>
     /// </param>
     /// <param name="time">The clock.</param>
     /// <param name="log">Gets a warning if a change can't be used.</param>
-    /// <param name="refuse">Returns why the current value must not be replaced by a new one; null if it may.</param>
+    /// <param name="validateChange">Returns why the current value must not be replaced by a new one; null if it may.</param>
     /// <exception cref="InvalidDataException">A file's content is invalid.</exception>
     /// <exception cref="IOException">A file can't be read.</exception>
     /// <exception cref="UnauthorizedAccessException">A file may not be read.</exception>
-    public WatchedFiles(string[] files, Func<byte[][], T> read, TimeProvider time, ILogger log, Func<T, T, string?>? refuse = null)
+    public WatchedFiles(string[] files, Func<byte[][], T> read, TimeProvider time, ILogger log, Func<T, T, string?>? validateChange = null)
     {
         _files = files;
 _read = read;
 _time = time;
 _log = log;
-_refuse = refuse;
-        _contents = Contents();
+_validateChange = validateChange;
+        _contents = ReadContents();
         _current = read(_contents);
-        _lookedAt = time.GetTimestamp();
+        _polledAt = time.GetTimestamp();
     }
 
     /// <summary>
@@ -61,16 +61,16 @@ _refuse = refuse;
     {
         get
         {
-            var between = _isInFallback ? _betweenInFallback : _between;
-            if (_time.GetElapsedTime(Volatile.Read(ref _lookedAt)) >= between && _one.TryEnter())
+            var interval = _isInFallback ? _fallbackPollInterval : _pollInterval;
+            if (_time.GetElapsedTime(Volatile.Read(ref _polledAt)) >= interval && _gate.TryEnter())
             {
                 try
                 {
-                    Look();
+                    Poll();
                 }
                 finally
                 {
-                    _one.Exit();
+                    _gate.Exit();
                 }
             }
 
@@ -78,12 +78,12 @@ _refuse = refuse;
         }
     }
 
-    private void Look()
+    private void Poll()
     {
-        Volatile.Write(ref _lookedAt, _time.GetTimestamp());
+        Volatile.Write(ref _polledAt, _time.GetTimestamp());
         try
         {
-            var contents = Contents();
+            var contents = ReadContents();
             var isSame = contents.Zip(_contents).All(pair => pair.First.AsSpan().SequenceEqual(pair.Second));
             if (isSame)
             {
@@ -98,9 +98,9 @@ _refuse = refuse;
             }
 
             var next = _read(contents);
-            if (_refuse?.Invoke(_current, next) is { } reason)
+            if (_validateChange?.Invoke(_current, next) is { } reason)
             {
-                Keep(reason);
+                WarnUnchanged(reason);
                 return;
             }
 
@@ -110,7 +110,7 @@ _lastReason = null;
             _isInFallback = false;
             LogRead(_log, string.Join(", ", _files));
         }
-        catch (Exception unusable) when (Fallback is not null && IsOfTheFiles(unusable))
+        catch (Exception unusable) when (Fallback is not null && IsCausedByFiles(unusable))
         {
             if (unusable is not InvalidDataException)
             {
@@ -126,7 +126,7 @@ _lastReason = null;
         catch (Exception unusable) when (unusable is IOException or UnauthorizedAccessException or InvalidDataException)
         {
             // Perhaps only some of the files are replaced so far. The next poll finds the rest.
-            Keep(OneLine.Of(unusable));
+            WarnUnchanged(OneLine.Of(unusable));
         }
     }
 
@@ -134,13 +134,13 @@ _lastReason = null;
     /// Whether a failure is caused by the files themselves. Others, such as too many open files, must not trigger the
     /// fallback, because a client could cause them.
     /// </summary>
-    private static bool IsOfTheFiles(Exception failure) => failure
+    private static bool IsCausedByFiles(Exception failure) => failure
         is FileNotFoundException or DirectoryNotFoundException or UnauthorizedAccessException or InvalidDataException;
 
     /// <summary>
     /// Logs why the previous value stays in use, once per reason, because the files are polled repeatedly.
     /// </summary>
-    private void Keep(string reason)
+    private void WarnUnchanged(string reason)
     {
         if (_lastReason != reason)
         {
@@ -149,7 +149,7 @@ _lastReason = null;
         }
     }
 
-    private byte[][] Contents() => [.. _files.Select(TextFile.ReadBytes)];
+    private byte[][] ReadContents() => [.. _files.Select(TextFile.ReadBytes)];
 
     [LoggerMessage(1801, LogLevel.Information, "reloaded: {Files}")]
     private static partial void LogRead(ILogger log, string files);

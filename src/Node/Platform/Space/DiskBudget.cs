@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Platform.Space;
 public sealed class DiskBudget
 {
     private ImmutableArray<(Func<long> Working, Action<long> Limit)> _stores = [];
-    private int _isGivingBack;
+    private int _isReclaiming;
 
     /// <summary>The working space that all stores need in addition to the reserve, in bytes.</summary>
     public long Working => _stores.Sum(store => store.Working());
@@ -22,37 +22,37 @@ public sealed class DiskBudget
     /// <summary>
     /// Sets each store's limit: what the others do not need, or if space is short, a share in proportion to its need.
     /// </summary>
-    /// <param name="room">The free bytes beyond the reserve.</param>
-    public void Share(long room)
+    /// <param name="free">The free bytes beyond the reserve.</param>
+    public void Share(long free)
     {
         var stores = _stores;
         var needs = stores.Select(store => store.Working()).ToArray();
         var all = needs.Sum();
         foreach (var (at, need) in needs.Index())
         {
-            stores[at].Limit(room >= all ? room - (all - need) : (long)((double)room * need / Math.Max(1, all)));
+            stores[at].Limit(free >= all ? free - (all - need) : (long)((double)free * need / Math.Max(1, all)));
         }
     }
 
     /// <summary>
     /// Lets one store at a time reclaim space, because each assumes that it may use all free bytes for that.
     /// </summary>
-    /// <param name="giveBack">Reclaims the space, and returns whether it finished.</param>
+    /// <param name="reclaim">Reclaims the space, and returns whether it finished.</param>
     /// <returns>Its result; null if another store is reclaiming.</returns>
-    public bool? TryGiveBack(Func<bool> giveBack)
+    public bool? TryReclaim(Func<bool> reclaim)
     {
-        if (Interlocked.Exchange(ref _isGivingBack, 1) == 1)
+        if (Interlocked.Exchange(ref _isReclaiming, 1) == 1)
         {
             return null;
         }
 
         try
         {
-            return giveBack();
+            return reclaim();
         }
         finally
         {
-            Volatile.Write(ref _isGivingBack, 0);
+            Volatile.Write(ref _isReclaiming, 0);
         }
     }
 }

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Platform.Space;
 internal static class FolderSizes
 {
     /// <summary>The folder of the replica of the tables without a leader.</summary>
-    public const string CopiesName = "leaderless";
+    public const string LeaderlessName = "leaderless";
 
     private const string BackupsName = "backups";
 
@@ -17,7 +17,7 @@ internal static class FolderSizes
     public static DiskUsage Of(string data, string rows)
     {
         var usage = new DiskUsage { Other = Files(data).Sum(file => file.Bytes) };
-        var held = Files(Path.Combine(data, rows)).ToHashSet();
+        var rowFiles = Files(Path.Combine(data, rows)).ToHashSet();
         foreach (var name in Folders(data))
         {
             var files = Files(Path.Combine(data, name));
@@ -29,22 +29,22 @@ internal static class FolderSizes
                 _ when name == rows => usage with { Rows = bytes },
                 // A file with the same name and length as one of the rows' is a hard link to it.
                 _ when name.StartsWith(StoreFolders.CopyPrefix, StringComparison.Ordinal) =>
-                    usage with { Snapshots = usage.Snapshots + files.Where(file => !held.Contains(file)).Sum(file => file.Bytes) },
+                    usage with { Snapshots = usage.Snapshots + files.Where(file => !rowFiles.Contains(file)).Sum(file => file.Bytes) },
                 _ when name.StartsWith(StorePointer.First.Folder, StringComparison.Ordinal) => usage with { Snapshots = usage.Snapshots + bytes },
                 _ when name.StartsWith(StoreFolders.AsidePrefix, StringComparison.Ordinal) => usage with { Aside = usage.Aside + bytes },
-                CopiesName => usage with { Copies = Whole(Path.Combine(data, name)) },
-                _ when name.StartsWith($"{CopiesName}.damaged-", StringComparison.Ordinal) =>
-                    usage with { Aside = usage.Aside + Whole(Path.Combine(data, name)) },
-                BackupsName => usage with { Backups = Whole(Path.Combine(data, name)) },
-                _ => usage with { Other = usage.Other + Whole(Path.Combine(data, name)) },
+                LeaderlessName => usage with { Copies = TotalSize(Path.Combine(data, name)) },
+                _ when name.StartsWith($"{LeaderlessName}.damaged-", StringComparison.Ordinal) =>
+                    usage with { Aside = usage.Aside + TotalSize(Path.Combine(data, name)) },
+                BackupsName => usage with { Backups = TotalSize(Path.Combine(data, name)) },
+                _ => usage with { Other = usage.Other + TotalSize(Path.Combine(data, name)) },
             };
         }
 
         return usage;
     }
 
-    private static long Whole(string folder) =>
-        Files(folder).Sum(file => file.Bytes) + Folders(folder).Sum(name => Whole(Path.Combine(folder, name)));
+    private static long TotalSize(string folder) =>
+        Files(folder).Sum(file => file.Bytes) + Folders(folder).Sum(name => TotalSize(Path.Combine(folder, name)));
 
     private static List<string> Folders(string folder)
     {

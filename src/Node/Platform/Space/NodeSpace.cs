@@ -20,23 +20,23 @@ public sealed partial class NodeSpace : IAsyncDisposable
     /// The maximum age of the last poll before a write. What can be written in that time is a fraction of the smallest
     /// reserve.
     /// </summary>
-    public static readonly TimeSpan Fresh = TimeSpan.FromMilliseconds(50);
+    public static readonly TimeSpan MaxPollAge = TimeSpan.FromMilliseconds(50);
 
     /// <summary>How long the measured size of the data folder is cached.</summary>
-    public static readonly TimeSpan Keep = TimeSpan.FromSeconds(2);
+    public static readonly TimeSpan UsageCacheTime = TimeSpan.FromSeconds(2);
 
     private readonly IVolume _volume;
     private readonly Func<string> _rows;
-    private readonly long? _stated;
+    private readonly long? _specifiedReserve;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly Lock _measuring = new();
-    private readonly Lock _looking = new();
+    private readonly Lock _polling = new();
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
-    private Room _room;
-    private long _lookedAt;
-    private bool _unread;
+    private Room _space;
+    private long _polledAt;
+    private bool _hasReadFailed;
     private Task<DiskUsage>? _usage;
     private long _usageAt;
 
@@ -53,12 +53,12 @@ public sealed partial class NodeSpace : IAsyncDisposable
         Node = node;
 Folder = folder;
 _rows = rows;
-_stated = reserve;
+_specifiedReserve = reserve;
 _volume = volume;
 _time = time;
 _logger = logger;
-        _room = new Room(0, 0, 0, 0, IsLow: false);
-        LookAlone();
+        _space = new Room(0, 0, 0, 0, IsLow: false);
+        Poll();
         _running = BackgroundTasks.RunAsync("disk space", OnFailure.Restart, _ => RunAsync(), _stopping.Token);
     }
 
@@ -69,39 +69,39 @@ _logger = logger;
     public string Folder { get; }
 
     /// <summary>The disk space at the last poll.</summary>
-    public Room Room => Volatile.Read(ref _room);
+    public Room Current => Volatile.Read(ref _space);
 
     /// <summary>The stores on the disk. Each poll reads their needs and sets their limits.</summary>
     public DiskBudget Budget { get; } = new();
 
-    private TimeSpan Age => _time.GetElapsedTime(Interlocked.Read(ref _lookedAt));
+    private TimeSpan Age => _time.GetElapsedTime(Interlocked.Read(ref _polledAt));
 
-    /// <summary>The disk space, no older than <see cref="Fresh"/>, for a caller that is about to write.</summary>
-    public Room Look()
+    /// <summary>The disk space, no older than <see cref="MaxPollAge"/>, for a caller that is about to write.</summary>
+    public Room GetRecent()
     {
-        if (Age >= Fresh)
+        if (Age >= MaxPollAge)
         {
-            LookOnce(Fresh);
+            PollIfOlder(MaxPollAge);
         }
 
-        return Room;
+        return Current;
     }
 
     /// <summary>Polls the disk space now.</summary>
-    public Room LookNow()
+    public Room PollNow()
     {
-        LookOnce(TimeSpan.Zero);
-        return Room;
+        PollIfOlder(TimeSpan.Zero);
+        return Current;
     }
 
     /// <summary>
-    /// The size of the data folder, no older than <see cref="Keep"/>. Concurrent callers share one measurement.
+    /// The size of the data folder, no older than <see cref="UsageCacheTime"/>. Concurrent callers share one measurement.
     /// </summary>
     public Task<DiskUsage> UsageAsync(CancellationToken cancellation)
     {
         lock (_measuring)
         {
-            if (_usage is null || (_usage.IsCompleted && (!_usage.IsCompletedSuccessfully || _time.GetElapsedTime(_usageAt) >= Keep)))
+            if (_usage is null || (_usage.IsCompleted && (!_usage.IsCompletedSuccessfully || _time.GetElapsedTime(_usageAt) >= UsageCacheTime)))
             {
                 _usageAt = _time.GetTimestamp();
                 _usage = Task.Run(() => FolderSizes.Of(Folder, _rows()), CancellationToken.None);
@@ -124,66 +124,66 @@ _logger = logger;
         using var timer = new PeriodicTimer(Period, _time);
         while (await timer.WaitForNextTickAsync(_stopping.Token))
         {
-            LookOnce(TimeSpan.Zero);
+            PollIfOlder(TimeSpan.Zero);
         }
     }
 
-    private void LookOnce(TimeSpan whenAsOldAs)
+    private void PollIfOlder(TimeSpan minAge)
     {
-        lock (_looking)
+        lock (_polling)
         {
-            if (Age < whenAsOldAs)
+            if (Age < minAge)
             {
                 return; // Another thread polled while this one waited for the lock.
             }
 
-            LookAlone();
+            Poll();
         }
 
-        var room = Room;
-        Budget.Share(room.Free - room.Reserve);
+        var space = Current;
+        Budget.Share(space.Free - space.Reserve);
     }
 
-    private void LookAlone()
+    private void Poll()
     {
-        var wasLow = _room.IsLow;
-        Interlocked.Exchange(ref _lookedAt, _time.GetTimestamp());
+        var wasLow = _space.IsLow;
+        Interlocked.Exchange(ref _polledAt, _time.GetTimestamp());
         try
         {
-            Volatile.Write(ref _room, Judge(_volume.Read(), wasLow));
-            _unread = false;
+            Volatile.Write(ref _space, Evaluate(_volume.Read(), wasLow));
+            _hasReadFailed = false;
         }
         catch (IOException failed)
         {
             // The last result stays in effect. A writer gets the disk's own error.
-            if (!_unread)
+            if (!_hasReadFailed)
             {
                 LogUnread(_logger, Folder, failed.Message);
             }
 
-            _unread = true;
+            _hasReadFailed = true;
         }
 
-        Tell(wasLow);
+        LogTransition(wasLow);
     }
 
-    private Room Judge(VolumeRoom read, bool wasLow)
+    private Room Evaluate(VolumeRoom read, bool wasLow)
     {
-        var reserve = _stated ?? Reserve.Default(read.Total);
+        var reserve = _specifiedReserve ?? Reserve.Default(read.Total);
         var working = Budget.Working;
         return new Room(read.Total, read.Free, reserve, working, Reserve.IsLow(wasLow, read.Free, reserve, working));
     }
 
-    private void Tell(bool wasLow)
+    private void LogTransition(bool wasLow)
     {
-        var room = _room;
-        if (room.IsLow && !wasLow)
+        var space = _space;
+        if (space.IsLow && !wasLow)
         {
-            LogLow(_logger, Folder, room.Free, room.Reserve, room.Working, Reserve.Enough(room.Reserve, room.Working));
+            LogLow(_logger, Folder, space.Free, space.Reserve, space.Working, Reserve.RecoveryThreshold(space.Reserve, space.Working));
         }
-        else if (wasLow && !room.IsLow)
+        else if (wasLow && !space.IsLow)
         {
-            LogEnough(_logger, Folder, room.Free);
+            LogEnough(_logger, Folder, space.Free);
         }
     }
 

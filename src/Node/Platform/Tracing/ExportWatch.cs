@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Platform.Tracing;
 internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger log, TimeProvider time) : IDisposable
 {
     /// <summary>The minimum interval between warnings.</summary>
-    public static readonly TimeSpan Pause = TimeSpan.FromMinutes(1);
+    public static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
 
     private readonly Lock _gate = new();
     private readonly Reasons _reasons = new();
@@ -18,11 +18,11 @@ internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger
     private long _handled;
     private long _failed;
     private long _lost;
-    private long _told;
-    private long? _toldAt;
+    private long _reportedLost;
+    private long? _warnedAt;
 
     /// <summary>Whether the last log line reported lost spans.</summary>
-    private bool _isTold;
+    private bool _isWarningActive;
 
     /// <summary>Counts a span that is offered to the queue, which drops it if it is full.</summary>
     public void Queued() => Interlocked.Increment(ref _queued);
@@ -40,18 +40,18 @@ internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger
             if (lost > _lost)
             {
                 _lost = lost;
-                if (_toldAt is not { } at || time.GetElapsedTime(at) >= Pause)
+                if (_warnedAt is not { } at || time.GetElapsedTime(at) >= WarningInterval)
                 {
-                    _told = lost;
-_toldAt = time.GetTimestamp();
-_isTold = true;
+                    _reportedLost = lost;
+_warnedAt = time.GetTimestamp();
+_isWarningActive = true;
                     LogLost(log, endpoint, lost, arrived ? "more of them are made than can be sent" : _reasons.Last ?? "the collector rejected them");
                 }
             }
-            else if (arrived && _isTold)
+            else if (arrived && _isWarningActive)
             {
-                _told = lost;
-_isTold = false;
+                _reportedLost = lost;
+_isWarningActive = false;
                 LogAgain(log, endpoint, lost);
             }
         }
@@ -63,7 +63,7 @@ _isTold = false;
         _reasons.Dispose();
         lock (_gate)
         {
-            if (Lost is var lost && lost > _told)
+            if (Lost is var lost && lost > _reportedLost)
             {
                 LogLost(log, endpoint, lost, _reasons.Last ?? "the node stops");
             }
@@ -82,7 +82,7 @@ _isTold = false;
     /// <summary>Captures the last failure that the libraries report.</summary>
     private sealed class Reasons : EventListener
     {
-        private const int Longest = 300;
+        private const int MaxLength = 300;
 
         public string? Last { get; private set; }
 
@@ -96,14 +96,14 @@ _isTold = false;
 
         protected override void OnEventWritten(EventWrittenEventArgs eventData)
         {
-            var parts = eventData.Payload?.ToArray() ?? [];
-            var text = eventData.Message is { } form && parts.Length > 0
-                ? string.Format(System.Globalization.CultureInfo.InvariantCulture, form, parts)
+            var arguments = eventData.Payload?.ToArray() ?? [];
+            var text = eventData.Message is { } form && arguments.Length > 0
+                ? string.Format(System.Globalization.CultureInfo.InvariantCulture, form, arguments)
                 : eventData.Message ?? eventData.EventName ?? "";
             text = OneLine.Of(text);
             // Drop the stack trace, which does not help an operator.
             text = text.Split(" | at ")[0];
-            Last = text.Length > Longest ? text[..Longest] + "…" : text;
+            Last = text.Length > MaxLength ? text[..MaxLength] + "…" : text;
         }
     }
 }

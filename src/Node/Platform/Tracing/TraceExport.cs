@@ -44,7 +44,7 @@ _watch = watch;
 
         if (otlp.Endpoint is { } endpoint)
         {
-            exporter.Endpoint = exporter.Protocol == OtlpExportProtocol.HttpProtobuf ? OfTraces(endpoint) : endpoint;
+            exporter.Endpoint = exporter.Protocol == OtlpExportProtocol.HttpProtobuf ? WithTracesPath(endpoint) : endpoint;
         }
 
         var queue = new BatchExportActivityProcessorOptions();
@@ -79,7 +79,7 @@ _watch = watch;
         .AddAttributes([new("raftcluster.cluster.id", options.ClusterId.ToString("x16", System.Globalization.CultureInfo.InvariantCulture))])
         .AddEnvironmentVariableDetector();
 
-    private static Uri OfTraces(Uri endpoint)
+    private static Uri WithTracesPath(Uri endpoint)
     {
         const string path = "v1/traces";
         return endpoint.AbsolutePath.EndsWith("/" + path, StringComparison.Ordinal)

@@ -10,23 +10,23 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <see cref="TombstoneSweep"/> has got in forgetting tombstones. Each value only rises, so a node keeps the greatest
 /// that it has received.
 /// </summary>
-/// <param name="Holders">The newest committed configuration of members.</param>
+/// <param name="Members">The newest committed configuration of members.</param>
 /// <param name="Generation">
 /// The sweep generation. It rises once all members have a set of tombstones, so a record that is read afterwards is not
 /// older than those.
 /// </param>
-/// <param name="LeastGeneration">
+/// <param name="MinGeneration">
 /// Replicas reject a record that was read in an earlier generation, because a tombstone that covers it may be
 /// forgotten.
 /// </param>
-/// <param name="Floor">The latest time of a forgotten tombstone. New stamps are later, whatever the clock says.</param>
-internal sealed record CopyFacts(CopyHolders Holders, long Generation = 0, long LeastGeneration = 0, long Floor = 0)
+/// <param name="TimestampFloor">The latest time of a forgotten tombstone. New stamps are later, whatever the clock says.</param>
+internal sealed record CopyFacts(CopyHolders Members, long Generation = 0, long MinGeneration = 0, long TimestampFloor = 0)
 {
     /// <summary>
     /// A recovery or an accepted loss has left disks behind that may return. Until the minimum generation reaches this
     /// value, they may have rows that no replica knows.
     /// </summary>
-    public long LossUntil { get; init; }
+    public long LossUntilGeneration { get; init; }
 
     /// <summary>
     /// The abandoned disks. Once <see cref="MayRowsReturn"/> is false, each has either set its rows aside, or is so far
@@ -35,30 +35,30 @@ internal sealed record CopyFacts(CopyHolders Holders, long Generation = 0, long 
     public ImmutableArray<AcceptedLoss> Losses { get; init; } = [];
 
     /// <summary>Whether such a disk may still bring its rows.</summary>
-    public bool MayRowsReturn => LeastGeneration < LossUntil;
+    public bool MayRowsReturn => MinGeneration < LossUntilGeneration;
 
     /// <summary>Returns the maximum of each value; this same object if the other adds nothing.</summary>
-    public CopyFacts With(CopyFacts other)
+    public CopyFacts Merge(CopyFacts other)
     {
-        var both = new CopyFacts(
-            other.Holders.Configuration > Holders.Configuration ? other.Holders : Holders,
+        var merged = new CopyFacts(
+            other.Members.Configuration > Members.Configuration ? other.Members : Members,
             Math.Max(Generation, other.Generation),
-            Math.Max(LeastGeneration, other.LeastGeneration),
-            Math.Max(Floor, other.Floor))
+            Math.Max(MinGeneration, other.MinGeneration),
+            Math.Max(TimestampFloor, other.TimestampFloor))
         {
-            LossUntil = Math.Max(LossUntil, other.LossUntil),
+            LossUntilGeneration = Math.Max(LossUntilGeneration, other.LossUntilGeneration),
         };
-        if (both.MayRowsReturn)
+        if (merged.MayRowsReturn)
         {
-            both = both with { Losses = AcceptedLoss.Join(Losses, other.Losses) };
+            merged = merged with { Losses = AcceptedLoss.Union(Losses, other.Losses) };
         }
 
-        return both == this ? this : both;
+        return merged == this ? this : merged;
     }
 
     /// <summary>Whether no value is lower than in another state.</summary>
-    public bool Covers(CopyFacts other) => Holders.Configuration >= other.Holders.Configuration
-        && Generation >= other.Generation && LeastGeneration >= other.LeastGeneration && Floor >= other.Floor;
+    public bool Covers(CopyFacts other) => Members.Configuration >= other.Members.Configuration
+        && Generation >= other.Generation && MinGeneration >= other.MinGeneration && TimestampFloor >= other.TimestampFloor;
 
     /// <summary>Encodes it, as docs/internals/formats/copies.md describes.</summary>
     public byte[] Encode()
@@ -66,10 +66,10 @@ internal sealed record CopyFacts(CopyHolders Holders, long Generation = 0, long 
         using var bytes = new MemoryStream();
         using var writer = new BinaryWriter(bytes);
         writer.Write(Generation);
-        writer.Write(LeastGeneration);
-        writer.Write(Floor);
-        writer.Write(Holders.Configuration);
-        foreach (var names in new[] { Holders.Nodes, Holders.Learners })
+        writer.Write(MinGeneration);
+        writer.Write(TimestampFloor);
+        writer.Write(Members.Configuration);
+        foreach (var names in new[] { Members.Nodes, Members.Learners })
         {
             writer.Write((byte)names.Length);
             foreach (var name in names.Select(name => Encoding.UTF8.GetBytes(name)))
@@ -79,7 +79,7 @@ internal sealed record CopyFacts(CopyHolders Holders, long Generation = 0, long 
             }
         }
 
-        writer.Write(LossUntil);
+        writer.Write(LossUntilGeneration);
         AcceptedLoss.Write(writer, Losses);
         return bytes.ToArray();
     }
@@ -90,14 +90,14 @@ internal sealed record CopyFacts(CopyHolders Holders, long Generation = 0, long 
     {
         var reader = new FrameReader(bytes);
         var generation = reader.Int64();
-var least = reader.Int64();
+var minGeneration = reader.Int64();
 var floor = reader.Int64();
 var configuration = reader.Int64();
         var voters = ReadNames(ref reader);
-        var holders = new CopyHolders(configuration, voters, voters.IndexOf(self)) { Learners = ReadNames(ref reader) };
-        return new CopyFacts(holders, generation, least, floor)
+        var members = new CopyHolders(configuration, voters, voters.IndexOf(self)) { Learners = ReadNames(ref reader) };
+        return new CopyFacts(members, generation, minGeneration, floor)
         {
-            LossUntil = reader.Remaining == 0 ? 0 : reader.Int64(),
+            LossUntilGeneration = reader.Remaining == 0 ? 0 : reader.Int64(),
             Losses = reader.Remaining == 0 ? [] : AcceptedLoss.Read(ref reader),
         };
     }

@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <summary>The services that all code for tables without a leader shares on one node.</summary>
 /// <param name="Options">The settings.</param>
 /// <param name="Tables">The table definitions.</param>
-/// <param name="Own">Opens this node's replica.</param>
+/// <param name="Local">Opens this node's replica.</param>
 /// <param name="Gossip">The members, and the progress of tombstone sweeps.</param>
 /// <param name="Guard">Detects a folder that was rolled back or belongs to another history.</param>
 /// <param name="Peers">The connections to the other replicas.</param>
@@ -17,45 +17,45 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="Time">The clock.</param>
 /// <param name="Logger">Where operators are warned.</param>
 internal sealed record CopyParts(
-    LeaderlessOptions Options, TableRouter Tables, OwnCopy Own, Gossip Gossip, FolderGuard Guard, CopyPeers Peers,
-    Layouts Layouts, TimeProvider Time, ILogger Logger)
+    LeaderlessOptions Options, TableRouter Tables, LocalReplicaManager Local, Gossip Gossip, FolderGuard Guard, ReplicaPeers Peers,
+    LayoutCache Layouts, TimeProvider Time, ILogger Logger)
 {
     /// <summary>The counters.</summary>
-    public CopyMeasures Measures { get; } = new();
+    public ReplicaMetrics Metrics { get; } = new();
 
     /// <summary>Assigns timestamps to writes.</summary>
-    public CopyClock Clock { get; } = new(Time, Options.MaxClockSkew);
+    public ReplicaClock Clock { get; } = new(Time, Options.MaxClockSkew);
 
     /// <summary>The memory budget for large records.</summary>
     public MemoryBudget Memory => Options.RecordMemory;
 
     /// <summary>The rate limit of comparisons and sweeps.</summary>
-    public TokenBucket ComparePace { get; } = TokenBucket.PerSecond(Options.CompareRate, capacity: 0, Time);
+    public TokenBucket CompareRateLimit { get; } = TokenBucket.PerSecond(Options.CompareRate, capacity: 0, Time);
 
     /// <summary>The rate limit of partition moves.</summary>
-    public TokenBucket MovePace { get; } = TokenBucket.PerSecond(Options.MoveRate, capacity: 0, Time);
+    public TokenBucket MoveRateLimit { get; } = TokenBucket.PerSecond(Options.MoveRate, capacity: 0, Time);
 
     /// <summary>The members that remember how far this replica has written.</summary>
-    public Witnesses Witnesses { get; } = new(Options.Node, Own, Gossip, Peers, Time);
+    public Witnesses Witnesses { get; } = new(Options.Node, Local, Gossip, Peers, Time);
 
     /// <summary>The rows of this disk that a table has continued without.</summary>
-    public GivenUpRows GivenUp { get; } = new(Options, Tables, Own, Gossip, Layouts);
+    public AbandonedRows Abandoned { get; } = new(Options, Tables, Local, Gossip, Layouts);
 
     /// <summary>The acknowledged writes that reached no majority.</summary>
-    public IsolatedWrites Isolated { get; } = new(Own, Logger);
+    public IsolatedWrites Isolated { get; } = new(Local, Logger);
 
     /// <summary>Opens this node's replica of a table for a client's request.</summary>
-    public async ValueTask<LocalCopy> OpenAsync(Table table, CancellationToken cancellation)
+    public async ValueTask<LocalReplica> OpenAsync(Table table, CancellationToken cancellation)
     {
-        await Witnesses.AwaitGreetingAsync(cancellation).ConfigureAwait(false);
-        var copy = await Own.OpenAsync(table.Created).ConfigureAwait(false);
-        await Gossip.KeepHistoryAsync().ConfigureAwait(false);
-        return copy;
+        await Witnesses.WaitForGreetingAsync(cancellation).ConfigureAwait(false);
+        var replica = await Local.OpenAsync(table.Created).ConfigureAwait(false);
+        await Gossip.PersistHistoryAsync().ConfigureAwait(false);
+        return replica;
     }
 
     /// <summary>The nodes that store a partition.</summary>
-    public HolderSet HoldersOf(long partition) =>
-        CopyKey.IsPlaced(partition) ? Layouts.HoldersOf(partition) : Gossip.Voters;
+    public HolderSet ReplicasOf(long partition) =>
+        StorageKeys.IsPlaced(partition) ? Layouts.ReplicasOf(partition) : Gossip.Voters;
 
     /// <summary>
     /// Rejects a request if this node can't serve the table yet, or the quorum sizes don't fit the table; otherwise
@@ -68,33 +68,33 @@ internal sealed record CopyParts(
             return new RowOutcome.FormerHistory();
         }
 
-        if (GivenUp.Blocks(table.Created))
+        if (Abandoned.Blocks(table.Created))
         {
             return new RowOutcome.GivenUp();
         }
 
         if (table.Definition.Leaderless is not { Partitions: > 0, N: { } n })
         {
-            return options.Check(Gossip.Voters.Copies);
+            return options.Check(Gossip.Voters.Replicas);
         }
 
         return Layouts.Of(table.Created) is { IsLoading: true } ? new RowOutcome.NotLoaded() : options.Check(n);
     }
 
     /// <summary>Prepares the merge of a record into this node's replica.</summary>
-    public Intake Admit(in CopyRequest write) => new(write, this);
+    public IncomingMerge PrepareMerge(in CopyRequest write) => new(write, this);
 
     /// <summary>
     /// Rejects a request for a table that was dropped, or has abandoned this disk. Called after the other replicas have
     /// responded, because they may be the first to know.
     /// </summary>
-    public RowOutcome? RefuseDropped(Table table)
+    public RowOutcome? RejectIfDropped(Table table)
     {
         if (Tables.IsDropped(table.Created))
         {
             return new RowOutcome.TableDropped();
         }
 
-        return GivenUp.Blocks(table.Created) ? new RowOutcome.GivenUp() : null;
+        return Abandoned.Blocks(table.Created) ? new RowOutcome.GivenUp() : null;
     }
 }

@@ -5,7 +5,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <summary>
 /// The kinds of requests that one replica sends to another. Each summary says what the receiver does.
 /// </summary>
-internal enum CopyQuestion : byte
+internal enum ReplicaRequestKind : byte
 {
     /// <summary>Returns the record of a row.</summary>
     Read = 1,
@@ -69,48 +69,48 @@ internal enum CopyQuestion : byte
 }
 
 /// <summary>A request from one replica of a table without a leader to another.</summary>
-/// <param name="Question">The kind of request.</param>
-/// <param name="Place">The row's storage key: its partition's id, followed by its key.</param>
+/// <param name="Kind">The kind of request.</param>
+/// <param name="StorageKey">The row's storage key: its partition's id, followed by its key.</param>
 /// <param name="Known">
 /// Usually the hash of what the sender already has. For a write, the sweep generation in which its record was read.
 /// </param>
 /// <param name="Record">The record to merge, or the end of the range to compare; otherwise empty.</param>
-internal readonly record struct CopyRequest(CopyQuestion Question, byte[] Place, ulong Known, ReadOnlyMemory<byte> Record)
+internal readonly record struct CopyRequest(ReplicaRequestKind Kind, byte[] StorageKey, ulong Known, ReadOnlyMemory<byte> Record)
 {
     /// <summary>
     /// A flag in <see cref="Known"/>. Nodes before 0.4.0 treat a generation with this bit as outdated, and reject the
     /// write.
     /// </summary>
-    private const ulong ReadWaits = 1ul << 63;
+    private const ulong AwaitedByReadFlag = 1ul << 63;
 
     /// <summary>For a write, the sweep generation in which its record was read.</summary>
-    public long Generation => (long)(Known & ~ReadWaits);
+    public long Generation => (long)(Known & ~AwaitedByReadFlag);
 
     /// <summary>Whether a read is waiting for this write as its repair, so that even a low disk accepts it.</summary>
-    public bool IsAwaitedByRead => (Known & ReadWaits) != 0;
+    public bool IsAwaitedByRead => (Known & AwaitedByReadFlag) != 0;
 
     /// <summary>Its approximate length in a frame.</summary>
-    public int Length => 1 + 2 + Place.Length + 8 + 4 + Record.Length;
+    public int Length => 1 + 2 + StorageKey.Length + 8 + 4 + Record.Length;
 
     /// <summary>Requests a row's record, unless it equals <paramref name="known"/>.</summary>
-    public static CopyRequest Read(byte[] place, ReadOnlyMemory<byte> known) => new(CopyQuestion.Read, place, CopyRecord.HashOf(known.Span), default);
+    public static CopyRequest Read(byte[] storageKey, ReadOnlyMemory<byte> known) => new(ReplicaRequestKind.Read, storageKey, ReplicaRecord.HashOf(known.Span), default);
 
     /// <summary>
     /// Requests the merge of a record that was read in <paramref name="generation"/>, or derived from one that was.
     /// </summary>
-    public static CopyRequest Write(byte[] place, ReadOnlyMemory<byte> record, long generation) => new(CopyQuestion.Write, place, (ulong)generation, record);
+    public static CopyRequest Write(byte[] storageKey, ReadOnlyMemory<byte> record, long generation) => new(ReplicaRequestKind.Write, storageKey, (ulong)generation, record);
 
     /// <summary>The same write, with <see cref="IsAwaitedByRead"/>.</summary>
-    public CopyRequest AwaitedByRead() => this with { Known = Known | ReadWaits };
+    public CopyRequest AwaitedByRead() => this with { Known = Known | AwaitedByReadFlag };
 
     /// <summary>A request about a complete table or partition.</summary>
-    public static CopyRequest About(CopyQuestion question, long table) => new(question, CopyKey.Of(table, []), 0, default);
+    public static CopyRequest ForTable(ReplicaRequestKind kind, long table) => new(kind, StorageKeys.Of(table, []), 0, default);
 }
 
 /// <summary>The kinds of responses of a replica.</summary>
-internal enum CopyReply : byte
+internal enum ReplicaResponseKind : byte
 {
-    /// <summary>The request is rejected. The record holds the reason, as a <see cref="CopyRefusal"/>.</summary>
+    /// <summary>The request is rejected. The record holds the reason, as a <see cref="ReplicaRejection"/>.</summary>
     Refused = 0,
 
     /// <summary>Its record is the one whose hash the request had.</summary>
@@ -124,7 +124,7 @@ internal enum CopyReply : byte
 }
 
 /// <summary>Why a replica rejects a request.</summary>
-internal enum CopyRefusal : byte
+internal enum ReplicaRejection : byte
 {
     /// <summary>It has yet to finish comparisons.</summary>
     NotYet = 1,
@@ -146,12 +146,12 @@ internal enum CopyRefusal : byte
 }
 
 /// <summary>A replica's response to a <see cref="CopyRequest"/>.</summary>
-/// <param name="Reply">The kind of response.</param>
+/// <param name="Kind">The kind of response.</param>
 /// <param name="Record">The payload.</param>
-internal readonly record struct CopyAnswer(CopyReply Reply, ReadOnlyMemory<byte> Record)
+internal readonly record struct CopyAnswer(ReplicaResponseKind Kind, ReadOnlyMemory<byte> Record)
 {
     /// <summary>Whether the replica performed the request.</summary>
-    public bool IsDone => Reply != CopyReply.Refused;
+    public bool IsDone => Kind != ReplicaResponseKind.Refused;
 
     /// <summary>The completeness of the replica's table when it was read.</summary>
     public Completeness Completeness { get; init; }
@@ -160,17 +160,17 @@ internal readonly record struct CopyAnswer(CopyReply Reply, ReadOnlyMemory<byte>
     public ulong Disk { get; init; }
 
     /// <summary>The response that the replica has the same as the sender.</summary>
-    public static CopyAnswer Same { get; } = new(CopyReply.Same, default);
+    public static CopyAnswer Same { get; } = new(ReplicaResponseKind.Same, default);
 
     /// <summary>Whether this is a rejection for the given reason.</summary>
-    public bool IsRefused(CopyRefusal why) => Reply == CopyReply.Refused && Record.Span is [var told] && told == (byte)why;
+    public bool IsRejected(ReplicaRejection why) => Kind == ReplicaResponseKind.Refused && Record.Span is [var reason] && reason == (byte)why;
 
     /// <summary>Creates a rejection.</summary>
-    public static CopyAnswer Refuse(CopyRefusal why) => new(CopyReply.Refused, new[] { (byte)why });
+    public static CopyAnswer Reject(ReplicaRejection why) => new(ReplicaResponseKind.Refused, new[] { (byte)why });
 
     /// <summary>Creates a response with a record.</summary>
-    public static CopyAnswer Tell(ReadOnlyMemory<byte> record) => new(CopyReply.Record, record);
+    public static CopyAnswer WithRecord(ReadOnlyMemory<byte> record) => new(ReplicaResponseKind.Record, record);
 
     /// <summary>The response that a write is on disk.</summary>
-    public static CopyAnswer Kept { get; } = new(CopyReply.Kept, default);
+    public static CopyAnswer Kept { get; } = new(ReplicaResponseKind.Kept, default);
 }

@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Delays the response to the drop of a table without a leader until the other replicas reject the table. They apply
 /// the drop later than the leader, and until then would acknowledge writes that can never be read.
 /// </summary>
-internal sealed class DropBarrier(CopyParts parts)
+internal sealed class DropBarrier(CopyParts services)
 {
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(20);
 
@@ -16,56 +16,56 @@ internal sealed class DropBarrier(CopyParts parts)
     /// </summary>
     /// <param name="table">The table's id: the revision that created it.</param>
     /// <param name="layout">Its last layout; null for a table that all voters store.</param>
-    /// <param name="forAll">How long to wait for all members.</param>
+    /// <param name="timeoutForAll">How long to wait for all members.</param>
     /// <param name="cancellation">Cancels the wait.</param>
     /// <returns>Whether a majority rejects the table.</returns>
-    public async Task<bool> WaitAsync(long table, TableLayout? layout, TimeSpan forAll, CancellationToken cancellation)
+    public async Task<bool> WaitAsync(long table, TableLayout? layout, TimeSpan timeoutForAll, CancellationToken cancellation)
     {
-        var sets = layout?.Partitions.Select(one => one.Holders.Select(disk => disk.Node).ToArray()).ToList()
-            ?? [[.. parts.Gossip.Holders.Nodes]];
-        using var asking = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        var asked = parts.Gossip.Members.ToDictionary(
-            node => node, node => AwaitRefusalAsync(node, table, asking.Token));
-        Task members = Task.WhenAll(asked.Values);
-        await members.WaitAsync(forAll, parts.Time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await foreach (var _ in Task.WhenEach(asked.Values))
+        var sets = layout?.Partitions.Select(one => one.Owners.Select(disk => disk.Node).ToArray()).ToList()
+            ?? [[.. services.Gossip.Membership.Nodes]];
+        using var polling = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        var rejections = services.Gossip.Members.ToDictionary(
+            node => node, node => WaitForRejectionAsync(node, table, polling.Token));
+        Task members = Task.WhenAll(rejections.Values);
+        await members.WaitAsync(timeoutForAll, services.Time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await foreach (var _ in Task.WhenEach(rejections.Values))
         {
-            if (sets.TrueForAll(IsBarred))
+            if (sets.TrueForAll(MajorityRejects))
             {
                 break;
             }
         }
 
-        await asking.CancelAsync().ConfigureAwait(false);
-        return sets.TrueForAll(IsBarred);
+        await polling.CancelAsync().ConfigureAwait(false);
+        return sets.TrueForAll(MajorityRejects);
 
-        bool IsBarred(string[] holders) => holders.Count(Refuses) > holders.Length / 2;
+        bool MajorityRejects(string[] owners) => owners.Count(Rejects) > owners.Length / 2;
 
         // An owner that is no longer a member accepts no writes.
-        bool Refuses(string node) =>
-            asked.GetValueOrDefault(node) is null or { IsCompletedSuccessfully: true, Result: true };
+        bool Rejects(string node) =>
+            rejections.GetValueOrDefault(node) is null or { IsCompletedSuccessfully: true, Result: true };
     }
 
-    private async Task<bool> AwaitRefusalAsync(string node, long table, CancellationToken cancellation)
+    private async Task<bool> WaitForRejectionAsync(string node, long table, CancellationToken cancellation)
     {
         try
         {
-            if (node == parts.Options.Node)
+            if (node == services.Options.Node)
             {
-                await parts.Own.KeepDropAsync(table).WaitAsync(cancellation).ConfigureAwait(false);
+                await services.Local.PersistDropAsync(table).WaitAsync(cancellation).ConfigureAwait(false);
                 return true;
             }
 
             while (true)
             {
-                var answer = await parts.Peers.AskAsync(node, CopyRequest.About(CopyQuestion.Read, table), PeerChannel.CopyReads)
+                var response = await services.Peers.RequestAsync(node, CopyRequest.ForTable(ReplicaRequestKind.Read, table), PeerChannel.CopyReads)
                     .WaitAsync(cancellation).ConfigureAwait(false);
-                if (answer?.IsRefused(CopyRefusal.TableGone) == true)
+                if (response?.IsRejected(ReplicaRejection.TableGone) == true)
                 {
                     return true;
                 }
 
-                await Task.Delay(_pause, parts.Time, cancellation).ConfigureAwait(false);
+                await Task.Delay(_pause, services.Time, cancellation).ConfigureAwait(false);
             }
         }
         catch (Exception ended) when (ended is OperationCanceledException or ObjectDisposedException)

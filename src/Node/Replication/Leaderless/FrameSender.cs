@@ -33,10 +33,10 @@ internal readonly record struct FolderMark(ulong Disk, ulong Run, long Position)
 /// </summary>
 /// <param name="Node">The sender's name.</param>
 /// <param name="History">The id of its cluster's history.</param>
-/// <param name="Own">The sender's own mark.</param>
-/// <param name="Yours">The highest mark that it remembers of the receiver.</param>
+/// <param name="SenderMark">The sender's own mark.</param>
+/// <param name="ReceiverMark">The highest mark that it remembers of the receiver.</param>
 /// <param name="Lineage">The ancestors of the history; null when it knows none.</param>
-internal sealed record FrameSender(string Node, ulong History, FolderMark Own, FolderMark Yours, CopyLineage? Lineage)
+internal sealed record FrameSender(string Node, ulong History, FolderMark SenderMark, FolderMark ReceiverMark, CopyLineage? Lineage)
 {
     /// <summary>Reads it; null for no bytes.</summary>
     /// <exception cref="InvalidDataException">The bytes end too early.</exception>
@@ -65,15 +65,15 @@ internal sealed record FrameSender(string Node, ulong History, FolderMark Own, F
     }
 
     /// <summary>Encodes a gossip state followed by this.</summary>
-    public byte[] EncodeBehind(byte[] facts)
+    public byte[] EncodeAfter(byte[] gossipState)
     {
-        using var bytes = new MemoryStream(facts.Length + (4 * FolderMark.Length));
+        using var bytes = new MemoryStream(gossipState.Length + (4 * FolderMark.Length));
         using var writer = new BinaryWriter(bytes);
-        writer.Write(facts);
+        writer.Write(gossipState);
         WriteName(writer, Node);
         writer.Write(History);
-        Own.Write(writer);
-        Yours.Write(writer);
+        SenderMark.Write(writer);
+        ReceiverMark.Write(writer);
         writer.Write(Lineage is not null);
         Lineage?.Write(writer);
         return bytes.ToArray();

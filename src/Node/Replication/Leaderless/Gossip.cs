@@ -10,24 +10,24 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Raft log, its disk and the frames of other replicas. The majorities before and after a change of members overlap. So
 /// a node whose log is behind learns of the change from a response, and repeats its request. Thread-safe.
 /// </summary>
-internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, TableRouter tables, OwnCopy own)
+internal sealed class Gossip(LeaderlessOptions options, IReplicaNodes nodes, TableRouter tables, LocalReplicaManager local)
 {
     private readonly Lock _gate = new();
-    private volatile Known? _known;
-    private volatile Known? _kept;
+    private volatile Known? _current;
+    private volatile Known? _persisted;
     private volatile bool _wasStored;
-    private volatile bool _hasHeard;
+    private volatile bool _hasReceived;
     private volatile FolderNote? _former;
-    private ulong _keptHistory;
+    private ulong _persistedHistory;
 
     /// <summary>The newest state.</summary>
-    public CopyFacts Facts => Newest().Facts;
+    public CopyFacts State => Newest().State;
 
     /// <summary>The newest state, encoded for a frame.</summary>
     public byte[] Encoded => Newest().Encoded;
 
     /// <summary>The state and its encoding, read atomically.</summary>
-    public (CopyFacts Facts, byte[] Encoded) Current => Newest() is var known ? (known.Facts, known.Encoded) : default;
+    public (CopyFacts Facts, byte[] Encoded) Current => Newest() is var snapshot ? (snapshot.State, snapshot.Encoded) : default;
 
     /// <summary>
     /// The folder's metadata, while the history that it names may not be the cluster's; otherwise null. Until
@@ -36,7 +36,7 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
     public FolderNote? FormerHistory => Newest() is not null ? _former : null;
 
     /// <summary>The current voters and learners.</summary>
-    public CopyHolders Holders => Facts.Holders;
+    public CopyHolders Membership => State.Members;
 
     /// <summary>The names of all members, voting or not.</summary>
     public ImmutableArray<string> Members => Newest().Members;
@@ -50,10 +50,10 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
     /// <summary>
     /// Whether the replica existed before this process, and no other replica's frame has arrived since the start.
     /// </summary>
-    public bool IsUnconfirmed => !_hasHeard && WasStored;
+    public bool IsUnconfirmed => !_hasReceived && WasStored;
 
     /// <summary>Whether a record that was read in a generation may be older than a forgotten tombstone.</summary>
-    public bool IsPast(long generation)
+    public bool IsOutdated(long generation)
     {
 #if CHAOS
         if (StateMachine.Mutant.Is(StateMachine.Mutant.AcceptFrameFromThePast))
@@ -62,18 +62,18 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
         }
 
 #endif
-        return generation < (_known ?? Newest()).Facts.LeastGeneration;
+        return generation < (_current ?? Newest()).State.MinGeneration;
     }
 
     /// <summary>Merges the state from another replica's frame.</summary>
-    public void Hear(CopyFacts heard)
+    public void Receive(CopyFacts received)
     {
-        if (!ReferenceEquals(heard, Facts))
+        if (!ReferenceEquals(received, State))
         {
-            Raise(heard);
+            Merge(received);
         }
 
-        _hasHeard = true;
+        _hasReceived = true;
     }
 
     /// <summary>
@@ -81,33 +81,33 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
     /// on disk, so a folder that lacks it may have rows whose tombstones are forgotten. A new folder lacks it too, but
     /// is neither complete nor has it received rows from others.
     /// </summary>
-    public bool HasMissedDeletes(CopyFacts heard)
+    public bool HasMissedDeletes(CopyFacts received)
     {
-        var generation = Facts.Generation;
-        if (heard.LeastGeneration <= generation || (!_wasStored && generation == 0))
+        var generation = State.Generation;
+        if (received.MinGeneration <= generation || (!_wasStored && generation == 0))
         {
             return false;
         }
 
-        var copy = own.Open();
-        return copy.Tables.States.ContainsValue(Completeness.Complete)
-            || (!copy.IsUnheard && copy.Read([], [], 1, 1).Count > 0);
+        var replica = local.Open();
+        return replica.Tables.States.ContainsValue(Completeness.Complete)
+            || (!replica.HasNeverMetPeer && replica.Read([], [], 1, 1).Count > 0);
     }
 
     /// <summary>Accepts the folder as belonging to this history.</summary>
-    /// <param name="keepsFacts">Whether it has tables left, to which its generation applies.</param>
-    public void Adopt(bool keepsFacts)
+    /// <param name="keepsState">Whether it has tables left, to which its generation applies.</param>
+    public void Adopt(bool keepsState)
     {
         lock (_gate)
         {
             var former = _former!;
-            if (keepsFacts)
+            if (keepsState)
             {
-                Raise(former.History == holders.HistoryId ? former.Facts : former.Facts with { Holders = Holders });
+                Merge(former.History == nodes.HistoryId ? former.GossipState : former.GossipState with { Members = Membership });
                 Resume();
             }
 
-            if (keepsFacts && former.History != holders.HistoryId)
+            if (keepsState && former.History != nodes.HistoryId)
             {
                 ExpectReturningRows();
             }
@@ -119,50 +119,50 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
     /// <summary>Records that the cluster continues without disks that may return.</summary>
     /// <remarks>It waits two generations, because a sweep may already have sent those disks the next one.</remarks>
     public void ExpectReturningRows(params IEnumerable<AcceptedLoss> losses) =>
-        Raise(Facts with { LossUntil = Facts.Generation + 2, Losses = [.. losses] });
+        Merge(State with { LossUntilGeneration = State.Generation + 2, Losses = [.. losses] });
 
     /// <summary>Merges a state, keeping the greater of each value.</summary>
-    public void Raise(CopyFacts facts)
+    public void Merge(CopyFacts state)
     {
         lock (_gate)
         {
-            var both = (_known?.Facts ?? Stored(facts.Holders)).With(facts);
-            Invariant.Holds(_known is null || both.Covers(_known.Facts), "the facts of a replica only rise");
-            if (_known is not null && both.Holders.Configuration != _known.Facts.Holders.Configuration)
+            var merged = (_current?.State ?? LoadStored(state.Members)).Merge(state);
+            Invariant.Holds(_current is null || merged.Covers(_current.State), "the facts of a replica only rise");
+            if (_current is not null && merged.Members.Configuration != _current.State.Members.Configuration)
             {
-                own.Attempts.MoveHorizon();
+                local.Attempts.ResetHorizon();
             }
 
-            if (!ReferenceEquals(both, _known?.Facts))
+            if (!ReferenceEquals(merged, _current?.State))
             {
-                _known = new Known(both, both.Encode());
+                _current = new Known(merged, merged.Encode());
             }
         }
     }
 
     /// <summary>Completes when the state is on disk, after every write that was accepted under an older one.</summary>
-    public async ValueTask KeepAsync()
+    public async ValueTask PersistAsync()
     {
-        var known = Newest();
+        var snapshot = Newest();
         if (_former is not null)
         {
             return;
         }
 
         // An empty node learns the history's id from the log, which may be after it first stored the state.
-        var history = holders.HistoryId;
-        if (!ReferenceEquals(known, _kept) || history != _keptHistory)
+        var history = nodes.HistoryId;
+        if (!ReferenceEquals(snapshot, _persisted) || history != _persistedHistory)
         {
-            await own.Open().NoteAsync(() => [.. BitConverter.GetBytes(holders.HistoryId), .. _known!.Encoded])
+            await local.Open().StoreMetadataAsync(() => [.. BitConverter.GetBytes(nodes.HistoryId), .. _current!.Encoded])
                 .ConfigureAwait(false);
-            own.NoteHistory(history);
-            _kept = known;
-            _keptHistory = history;
+            local.RecordHistory(history);
+            _persisted = snapshot;
+            _persistedHistory = history;
         }
 
-        if (_hasHeard && own.Open().IsUnheard && ReferenceEquals(known, _known))
+        if (_hasReceived && local.Open().HasNeverMetPeer && ReferenceEquals(snapshot, _current))
         {
-            await own.Open().NoteHeardAsync().ConfigureAwait(false);
+            await local.Open().RecordPeerMetAsync().ConfigureAwait(false);
         }
     }
 
@@ -170,35 +170,35 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
     /// Completes when the folder has stored the id of its history. Without it, its rows would outlive a recovery that
     /// has lost their table.
     /// </summary>
-    public ValueTask KeepHistoryAsync() =>
-        _kept is not null && _keptHistory == holders.HistoryId ? ValueTask.CompletedTask : KeepAsync();
+    public ValueTask PersistHistoryAsync() =>
+        _persisted is not null && _persistedHistory == nodes.HistoryId ? ValueTask.CompletedTask : PersistAsync();
 
     private Known Newest()
     {
-        var logged = holders.Holders;
-        if (_known is not { } known || logged.Configuration > known.Facts.Holders.Configuration)
+        var logged = nodes.Current;
+        if (_current is not { } snapshot || logged.Configuration > snapshot.State.Members.Configuration)
         {
-            Raise(new CopyFacts(logged));
+            Merge(new CopyFacts(logged));
         }
 
-        return _known!;
+        return _current!;
     }
 
-    private CopyFacts Stored(CopyHolders logged)
+    private CopyFacts LoadStored(CopyHolders logged)
     {
-        if (FolderNote.Of(own.Open(), options.Node) is not { } note)
+        if (FolderNote.Of(local.Open(), options.Node) is not { } metadata)
         {
             return new CopyFacts(logged);
         }
 
-        if (note.History != holders.HistoryId)
+        if (metadata.History != nodes.HistoryId)
         {
-            _former = note;
+            _former = metadata;
             return new CopyFacts(logged);
         }
 
         Resume();
-        return note.Facts;
+        return metadata.GossipState;
     }
 
     /// <summary>
@@ -207,13 +207,13 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
     private void Resume()
     {
         _wasStored = true;
-        Array.ForEach(own.Open().Dropped, tables.NoteDropped);
+        Array.ForEach(local.Open().Dropped, tables.RecordDropped);
     }
 
-    private sealed record Known(CopyFacts Facts, byte[] Encoded)
+    private sealed record Known(CopyFacts State, byte[] Encoded)
     {
-        public HolderSet Voters { get; } = HolderSet.Of(Facts.Holders);
+        public HolderSet Voters { get; } = HolderSet.Of(State.Members);
 
-        public ImmutableArray<string> Members { get; } = [.. Facts.Holders.Nodes, .. Facts.Holders.Learners];
+        public ImmutableArray<string> Members { get; } = [.. State.Members.Nodes, .. State.Members.Learners];
     }
 }

@@ -12,89 +12,89 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// replicas' requests, the quorum reads and writes, and the background jobs. It opens no folder and starts no thread
 /// until such a table exists.
 /// </summary>
-internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
+internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
 {
     /// <summary>How long a stopping node waits for its last writes to reach the others.</summary>
-    private static readonly TimeSpan _farewell = TimeSpan.FromMilliseconds(300);
+    private static readonly TimeSpan _shutdownTimeout = TimeSpan.FromMilliseconds(300);
 
-    private readonly ICopyHolders _holders;
+    private readonly IReplicaNodes _nodes;
     private readonly IStateMachine _store;
-    private readonly OwnCopy _own;
-    private readonly CopyParts _parts;
+    private readonly LocalReplicaManager _local;
+    private readonly CopyParts _services;
     private readonly AntiEntropy _entropy;
-    private readonly CopyServer _server;
-    private readonly HandOff _handOff;
-    private readonly CopyKeeper _keeper;
+    private readonly ReplicaServer _server;
+    private readonly HintedHandoff _handOff;
+    private readonly ReplicaMaintenance _maintenance;
     private readonly PartitionJobs _jobs;
     private readonly LeavingGate _leaving;
 
     /// <summary>Creates the components, and starts the background loop.</summary>
     /// <param name="options">The settings.</param>
-    /// <param name="holders">The members that store replicas, and the connections to them.</param>
+    /// <param name="nodes">The members that store replicas, and the connections to them.</param>
     /// <param name="store">The state machine, which has the table definitions.</param>
     /// <param name="time">The clock.</param>
     /// <param name="logger">Where it logs.</param>
-    public LeaderlessNode(LeaderlessOptions options, ICopyHolders holders, IStateMachine store, TimeProvider time, ILogger logger)
+    public LeaderlessNode(LeaderlessOptions options, IReplicaNodes nodes, IStateMachine store, TimeProvider time, ILogger logger)
     {
-        _holders = holders;
+        _nodes = nodes;
 _store = store;
         Tables = new TableRouter(store);
-        _own = new OwnCopy(options, holders, Tables, time, logger);
-        var gossip = new Gossip(options, holders, Tables, _own);
-        var layouts = new Layouts(options.Node, new PlacementRows(store, options.Log), _own);
-        var guard = new FolderGuard(options, holders, Tables, _own, gossip, layouts, logger);
-        var peers = new CopyPeers(holders, guard, Tables, layouts, time, options.QueueMemory);
-        _parts = new CopyParts(options, Tables, _own, gossip, guard, peers, layouts, time, logger);
-        _entropy = new AntiEntropy(_parts, logger);
-        _handOff = new HandOff(_parts, _entropy.Demand);
-        var transition = new Transition(_parts, _entropy);
-        var delivery = new Delivery(_parts);
-        _jobs = new PartitionJobs(_parts);
-        _server = new CopyServer(_parts, _entropy, transition, delivery, _jobs, () => _keeper!.Wake());
-        var disks = new DiskSurvey(_parts, _server);
-var placed = new PlacedSurvey(_parts, _server);
-        _leaving = new LeavingGate(_parts, _server, disks, () => _keeper!.Wake());
-        var quorums = new Quorums(_parts, _handOff);
-        Placement = new Placement(_parts, disks, placed, quorums);
-        Strays = new Strays(_parts);
-        Sweep = new TombstoneSweep(_parts, _server);
-        Room = new CopyRoom(_parts);
-        _keeper = new CopyKeeper(
-            _parts, _entropy, transition, delivery, Sweep, Room, new Mover(_parts, _server, disks, logger), Strays,
-            new FolderMerge(_parts, quorums, logger), new LostTables(_parts, store));
-        Rows = new LeaderlessRows(_parts, quorums, transition);
-        Pages = new RowPages(_parts, _server);
-        Survey = new CopySurvey(_parts, _server, _entropy, Rows, placed);
-        holders.CopyDuties = this;
-        store.DefinitionsChanged = Look;
-        Look();
-        _keeper.Start();
+        _local = new LocalReplicaManager(options, nodes, Tables, time, logger);
+        var gossip = new Gossip(options, nodes, Tables, _local);
+        var layouts = new LayoutCache(options.Node, new PlacementRows(store, options.Log), _local);
+        var guard = new FolderGuard(options, nodes, Tables, _local, gossip, layouts, logger);
+        var peers = new ReplicaPeers(nodes, guard, Tables, layouts, time, options.QueueMemory);
+        _services = new CopyParts(options, Tables, _local, gossip, guard, peers, layouts, time, logger);
+        _entropy = new AntiEntropy(_services, logger);
+        _handOff = new HintedHandoff(_services, _entropy.RequestComparison);
+        var transition = new VoteTransition(_services, _entropy);
+        var delivery = new LearnerDelivery(_services);
+        _jobs = new PartitionJobs(_services);
+        _server = new ReplicaServer(_services, _entropy, transition, delivery, _jobs, () => _maintenance!.Wake());
+        var disks = new DiskMonitor(_services, _server);
+var placed = new PlacedTableAdmin(_services, _server);
+        _leaving = new LeavingGate(_services, _server, disks, () => _maintenance!.Wake());
+        var quorums = new Quorums(_services, _handOff);
+        Placement = new Placement(_services, disks, placed, quorums);
+        HintedRows = new HintedRowDelivery(_services);
+        Sweep = new TombstoneSweep(_services, _server);
+        Reclaimer = new SpaceReclaimer(_services);
+        _maintenance = new ReplicaMaintenance(
+            _services, _entropy, transition, delivery, Sweep, Reclaimer, new PartitionMover(_services, _server, disks, logger), HintedRows,
+            new FolderMerge(_services, quorums, logger), new LostTables(_services, store));
+        Rows = new LeaderlessRows(_services, quorums, transition);
+        Pages = new RowPages(_services, _server);
+        Admin = new ReplicaAdmin(_services, _server, _entropy, Rows, placed);
+        nodes.ReplicaHandler = this;
+        store.DefinitionsChanged = OnDefinitionsChanged;
+        OnDefinitionsChanged();
+        _maintenance.Start();
     }
 
     /// <summary>How many replicas a row has in a table that all voters store.</summary>
-    public int Copies => _holders.Holders.Nodes.Length;
+    public int Replicas => _nodes.Current.Nodes.Length;
 
     /// <summary>Shows and changes which members own the partitions of placed tables.</summary>
     public Placement Placement { get; }
 
     /// <summary>Delivers the rows of partitions that this node does not own.</summary>
-    public Strays Strays { get; }
+    public HintedRowDelivery HintedRows { get; }
 
     /// <summary>Removes tombstones that are no longer needed.</summary>
     public TombstoneSweep Sweep { get; }
 
     /// <summary>Reclaims disk space.</summary>
-    public CopyRoom Room { get; }
+    public SpaceReclaimer Reclaimer { get; }
 
     /// <summary>The time since this replica was last compared with each other one.</summary>
-    public IEnumerable<(string Node, TimeSpan Age)> Compared
+    public IEnumerable<(string Node, TimeSpan Age)> ComparisonAges
     {
         get
         {
-            var all = _holders.Holders;
-            var sharing = all.Nodes.Concat(all.Learners)
-                .Where(node => node != _parts.Options.Node && _entropy.SharedWith(node).Any());
-            return (Tables.OfVoters.Count > 0 && all.Own >= 0 ? all.Others : []).Union(sharing)
+            var members = _nodes.Current;
+            var sharing = members.Nodes.Concat(members.Learners)
+                .Where(node => node != _services.Options.Node && _entropy.PartitionsSharedWith(node).Any());
+            return (Tables.FullyReplicated.Count > 0 && members.LocalIndex >= 0 ? members.Others : []).Union(sharing)
                 .Select(node => (node, _entropy.AgeOf(node)));
         }
     }
@@ -103,7 +103,7 @@ var placed = new PlacedSurvey(_parts, _server);
     public TableRouter Tables { get; }
 
     /// <summary>This node's replica of those tables.</summary>
-    public OwnCopy Own => _own;
+    public LocalReplicaManager Local => _local;
 
     /// <summary>Reads and writes single rows.</summary>
     public LeaderlessRows Rows { get; }
@@ -112,49 +112,49 @@ var placed = new PlacedSurvey(_parts, _server);
     public RowPages Pages { get; }
 
     /// <summary>The operators' commands on all replicas.</summary>
-    public CopySurvey Survey { get; }
+    public ReplicaAdmin Admin { get; }
 
     /// <summary>Waits until the other replicas know of a drop.</summary>
-    public DropBarrier Drops => new(_parts);
+    public DropBarrier Drops => new(_services);
 
     /// <summary>The memory budget for large records.</summary>
-    public MemoryBudget Memory => _parts.Memory;
+    public MemoryBudget Memory => _services.Memory;
 
     /// <summary>The counters.</summary>
-    public CopyMeasures Measures => _parts.Measures;
+    public ReplicaMetrics Metrics => _services.Metrics;
 
     /// <summary>How many tables of this node's replica may lack rows that it acknowledged.</summary>
-    public int Incomplete => Tables.Leaderless.Count > 0 && _own.Current is not null
-        && _parts.Gossip.FormerHistory is not null ? Tables.Leaderless.Count : Unfilled;
+    public int IncompleteTables => Tables.Leaderless.Count > 0 && _local.Current is not null
+        && _services.Gossip.FormerHistory is not null ? Tables.Leaderless.Count : UnfilledTables;
 
-    private int Unfilled =>
-        (_holders.Holders.Own >= 0 ? Tables.OfVoters.Count(table => _own.IsIncomplete(table.Created)) : 0)
-        + Tables.Placed.Count(Placement.IsRefilled);
+    private int UnfilledTables =>
+        (_nodes.Current.LocalIndex >= 0 ? Tables.FullyReplicated.Count(table => _local.IsIncomplete(table.Created)) : 0)
+        + Tables.Placed.Count(Placement.NeedsRefill);
 
     /// <summary>The files in its data folder with rows that it has set aside.</summary>
-    public string[] LostFiles => _own.Lost.Files;
+    public string[] LostFiles => _local.Lost.Files;
 
     /// <summary>How many rows of this node's replica have several versions.</summary>
-    public int OpenConflicts => _own.Current?.Several.Count ?? 0;
+    public int OpenConflicts => _local.Current?.Conflicts.Count ?? 0;
 
     /// <summary>How often a row has acquired several versions, in the tables with this conflict rule.</summary>
-    public long FoundConflicts(ConflictRule rule) => _own.Current is { } copy
-        ? Tables.Leaderless.Where(table => table.Definition.Conflicts == rule).Sum(table => copy.Several.FoundIn(table.Created))
+    public long FoundConflicts(ConflictRule rule) => _local.Current is { } replica
+        ? Tables.Leaderless.Where(table => table.Definition.Conflicts == rule).Sum(table => replica.Conflicts.FoundIn(table.Created))
         : 0;
 
     /// <summary>The number of pending hints for each node.</summary>
-    public IReadOnlyDictionary<string, int> Waiting => _handOff.Waiting;
+    public IReadOnlyDictionary<string, int> PendingHints => _handOff.Waiting;
 
     /// <inheritdoc/>
-    public ValueTask<byte[]> AnswerAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token) => _server.AnswerAsync(body);
+    public ValueTask<byte[]> RespondAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token) => _server.RespondAsync(body);
 
     /// <inheritdoc/>
     public ValueTask<string?> PrepareVoteChangeAsync(string node, bool isAlive, CancellationToken cancellation) =>
-        new VoterGate(_parts, _server).PrepareAsync(node, isAlive, cancellation);
+        new VoterGate(_services, _server).PrepareAsync(node, isAlive, cancellation);
 
     /// <inheritdoc/>
     public ValueTask<string?> PrepareRemovalAsync(string node, CancellationToken cancellation) =>
-        new VoterGate(_parts, _server).PrepareRemovalAsync(node, cancellation);
+        new VoterGate(_services, _server).PrepareRemovalAsync(node, cancellation);
 
     /// <inheritdoc/>
     public ValueTask<RemovalWait?> PrepareLeavingAsync(string node, bool isAlive, CancellationToken cancellation) =>
@@ -170,22 +170,22 @@ var placed = new PlacedSurvey(_parts, _server);
     public async ValueTask DisposeAsync()
     {
         _store.DefinitionsChanged = null;
-        _holders.CopyDuties = null;
-        await _keeper.DisposeAsync();
+        _nodes.ReplicaHandler = null;
+        await _maintenance.DisposeAsync();
         await _jobs.DisposeAsync();
-        if (_own.Current?.Tables.States.Keys.FirstOrDefault() is > 0 and var table)
+        if (_local.Current?.Tables.States.Keys.FirstOrDefault() is > 0 and var table)
         {
             Task sent = Task.WhenAll(
                 (Tables.Placed.Count > 0
-                    ? _parts.Gossip.Members.Remove(_parts.Options.Node)
-                    : _parts.Gossip.Holders.Others)
+                    ? _services.Gossip.Members.Remove(_services.Options.Node)
+                    : _services.Gossip.Membership.Others)
                 .Select(node =>
-                    _parts.Peers.AskAsync(node, CopyRequest.About(CopyQuestion.Ping, table), PeerChannel.CopyWrites)));
-            await sent.WaitAsync(_farewell, _parts.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                    _services.Peers.RequestAsync(node, CopyRequest.ForTable(ReplicaRequestKind.Ping, table), PeerChannel.CopyWrites)));
+            await sent.WaitAsync(_shutdownTimeout, _services.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         await _handOff.DisposeAsync();
-        await _own.DisposeAsync();
+        await _local.DisposeAsync();
     }
 
     /// <summary>Starts reading the rows of all tables without a leader for a backup.</summary>
@@ -193,16 +193,16 @@ var placed = new PlacedSurvey(_parts, _server);
     /// <param name="stop">Cancels the wait.</param>
     /// <returns>Null when there are no such tables.</returns>
     /// <exception cref="IOException">Too few replicas respond.</exception>
-    public Task<ICopyRows?> GatherAsync(bool isLocal, CancellationToken stop) =>
-        CopyBackup.BeginAsync(_parts, Pages, _server, isLocal, stop);
+    public Task<IReplicaRows?> StartBackupAsync(bool isLocal, CancellationToken stop) =>
+        ReplicaBackup.StartAsync(_services, Pages, _server, isLocal, stop);
 
-    private void Look()
+    private void OnDefinitionsChanged()
     {
-        if (Tables.Leaderless.Count > 0 || _own.IsThere)
+        if (Tables.Leaderless.Count > 0 || _local.Exists)
         {
-            _own.Attempts.MoveHorizon();
-            _own.NoteLosses();
-            _keeper.Wake();
+            _local.Attempts.ResetHorizon();
+            _local.RecordLostTables();
+            _maintenance.Wake();
         }
     }
 }

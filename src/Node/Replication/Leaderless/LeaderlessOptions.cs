@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed record LeaderlessOptions(string Node, string Data)
 {
     /// <summary>The most of the disk reserve that read repairs must leave free, for deletes and the log.</summary>
-    private const long LeastFreeBytes = 256 << 20;
+    private const long MaxProtectedReserve = 256 << 20;
 
     /// <summary>The cluster's id. A recovered cluster has a new one, and other members.</summary>
     public ulong ClusterId { get; init; }
@@ -22,7 +22,7 @@ internal sealed record LeaderlessOptions(string Node, string Data)
     public string? Zone { get; init; }
 
     /// <summary>This node's weight, until the log has one.</summary>
-    public int Weight { get; init; } = MemberPlace.UsualWeight;
+    public int Weight { get; init; } = MemberPlace.DefaultWeight;
 
     /// <summary>How many bytes per second this node transfers when partitions move.</summary>
     public long MoveRate { get; init; } = 32 << 20;
@@ -54,7 +54,7 @@ internal sealed record LeaderlessOptions(string Node, string Data)
     public Func<bool> IsDiskLow { get; init; } = static () => false;
 
     /// <summary>Whether a low disk still has space for the repairs that reads wait for.</summary>
-    public Func<bool> HasRoomForRepairs { get; init; } = static () => true;
+    public Func<bool> HasSpaceForRepairs { get; init; } = static () => true;
 
     /// <summary>Ends the node with an exit code and a message.</summary>
     public Action<int, string> Stop { get; init; } = FailStop.Now;
@@ -78,10 +78,10 @@ internal sealed record LeaderlessOptions(string Node, string Data)
         Weight = options.Weight,
         MoveRate = options.MoveRate,
         MaxClockSkew = options.MaxClockSkew,
-        IsDiskLow = () => space?.Look().IsLow == true,
-        HasRoomForRepairs = () => space?.Look() is not { } room
-            || room.Free > room.Working + Math.Min(room.Reserve / 2, LeastFreeBytes),
-        FreeBytes = () => space?.Look().Free ?? long.MaxValue,
+        IsDiskLow = () => space?.GetRecent().IsLow == true,
+        HasSpaceForRepairs = () => space?.GetRecent() is not { } disk
+            || disk.Free > disk.Working + Math.Min(disk.Reserve / 2, MaxProtectedReserve),
+        FreeBytes = () => space?.GetRecent().Free ?? long.MaxValue,
         Budget = space?.Budget ?? new DiskBudget(),
     };
 }

@@ -15,7 +15,7 @@ internal sealed class Departures(LocalSite local)
     /// Stops following the tables that a page's head lacks, and changes their definitions as the head indicates.
     /// </summary>
     /// <returns>Whether the site's row was written.</returns>
-    public async Task<bool> FollowAsync(OwnSite own, SiteRow site, PageHead head, CancellationToken stop)
+    public async Task<bool> FollowAsync(OwnSite self, SiteRow site, PageHead head, CancellationToken stop)
     {
         if (head.Site.Id != site.Id || head.Revision < site.Position)
         {
@@ -23,25 +23,25 @@ internal sealed class Departures(LocalSite local)
             return false;
         }
 
-        await FollowLeftAsync(own, site, head, stop);
-        var told = head.Tables.Select(static table => table.Name).ToHashSet(StringComparer.Ordinal);
+        await FollowLeftAsync(self, site, head, stop);
+        var advertised = head.Tables.Select(static table => table.Name).ToHashSet(StringComparer.Ordinal);
 var copied = site.Copied;
-        foreach (var copy in site.Copied.Where(copy => !told.Contains(copy.Table)))
+        foreach (var copy in site.Copied.Where(copy => !advertised.Contains(copy.Table)))
         {
-            var isOpen = false;
+            var isUndecided = false;
             if (local.FindTable(copy.Table) is { } table && IsOf(copy, table)
                 && table.Definition.Sites.Contains(site.Name))
             {
                 var after = Decide(
-                    table.Definition, own.Name, site.Name, copy.There, head, AreOthersSilent(table, own, site));
-                isOpen = after is null;
+                    table.Definition, self.Name, site.Name, copy.There, head, AreOthersSilent(table, self, site));
+                isUndecided = after is null;
                 if (after is not null)
                 {
                     _ = await local.DefineAsync(table.Name, table, WithRules(table, after), stop);
                 }
             }
 
-            copied = isOpen
+            copied = isUndecided
                 ? copied.Replace(copy, copy with { Here = 0, Silent = copy.Here | copy.Silent })
                 : copied.Remove(copy);
         }
@@ -68,10 +68,10 @@ var copied = site.Copied;
     /// <summary>
     /// The error for a table that a site has stopped sending without a reason; null if there is none.
     /// </summary>
-    public static LinkFault? FindSilence(SiteRow site, PageHead head) =>
+    public static LinkException? FindSilence(SiteRow site, PageHead head) =>
         site.Copied.FirstOrDefault(
-            copy => copy.Silent != 0 && head.Tables.All(told => told.Name != copy.Table)) is { Table: var table }
-            ? new LinkFault(
+            copy => copy.Silent != 0 && head.Tables.All(advertised => advertised.Name != copy.Table)) is { Table: var table }
+            ? new LinkException(
                 LinkReason.Definition,
                 $"it no longer shares {table} with this site, and has not said why. If this site was taken out, run "
                 + $"'raftctl table unshare {table}'. "
@@ -82,28 +82,28 @@ var copied = site.Copied;
     /// The new definition after a site has stopped advertising a table; null while the reason is unknown.
     /// </summary>
     /// <param name="mine">The current definition.</param>
-    /// <param name="own">This site's name.</param>
-    /// <param name="teller">The other site's name.</param>
+    /// <param name="self">This site's name.</param>
+    /// <param name="remoteSite">The other site's name.</param>
     /// <param name="there">The id (base origin) of its sharing of the table.</param>
     /// <param name="head">The head of its page.</param>
     /// <param name="areOthersSilent">Whether the table's other sites have stopped, too.</param>
     private static TableDefinition? Decide(
-        TableDefinition mine, string own, string teller, ulong there, PageHead head, bool areOthersSilent)
+        TableDefinition mine, string self, string remoteSite, ulong there, PageHead head, bool areOthersSilent)
     {
         if (head.Without is not { } without)
         {
             // A site of 0.2.0 gives no reason. But only the table's owner removes sites, so the owner knows that the
             // other one has left.
-            if (mine.Sites[0] == own)
+            if (mine.Sites[0] == self)
             {
-                return SitesDefinition.Without(mine, teller, own);
+                return SitesDefinition.Without(mine, remoteSite, self);
             }
         }
-        else if (without.FirstOrDefault(sharing => sharing.Base == there) is not { } goesOn)
+        else if (without.FirstOrDefault(sharing => sharing.Base == there) is not { } continued)
         {
-            return SitesDefinition.Without(mine, teller, own);
+            return SitesDefinition.Without(mine, remoteSite, self);
         }
-        else if (goesOn.Edition > mine.Sharing.Edition)
+        else if (continued.Edition > mine.Sharing.Edition)
         {
             return SitesDefinition.Unshared(mine);
         }
@@ -118,7 +118,7 @@ var copied = site.Copied;
         copy.Silent != 0 && copy.Silent == table.Definition.Sharing.Base;
 
     /// <summary>Removes a site from the tables that it left before this site had copied them from it.</summary>
-    private async Task FollowLeftAsync(OwnSite own, SiteRow site, PageHead head, CancellationToken stop)
+    private async Task FollowLeftAsync(OwnSite self, SiteRow site, PageHead head, CancellationToken stop)
     {
         foreach (var left in head.Left ?? [])
         {
@@ -132,7 +132,7 @@ var copied = site.Copied;
             var mine = table.Definition;
             if (mine.Sharing.Base == left.Base && mine.Sites.Contains(site.Name) && head.Confirmed >= table.Revision)
             {
-                var after = WithRules(table, SitesDefinition.Without(mine, site.Name, own.Name));
+                var after = WithRules(table, SitesDefinition.Without(mine, site.Name, self.Name));
                 _ = await local.DefineAsync(table.Name, table, after, stop);
             }
         }
@@ -144,10 +144,10 @@ var copied = site.Copied;
         return SharingChange.KeepRules(rows, table.Definition, after);
     }
 
-    private bool AreOthersSilent(Table table, OwnSite own, SiteRow site)
+    private bool AreOthersSilent(Table table, OwnSite self, SiteRow site)
     {
         using var rows = local.Store.Read();
-        return table.Definition.Sites.Where(other => other != own.Name && other != site.Name)
+        return table.Definition.Sites.Where(other => other != self.Name && other != site.Name)
             .All(other => SiteRow.Read(rows, other)?.Copied.Any(copy => IsSilent(copy, table)) == true);
     }
 }

@@ -18,9 +18,9 @@ internal sealed record HistoryMark(long Revision, long Time)
             return null;
         }
 
-        using var walk = rows.Changes(new ChangePlace(revision));
-        walk.ShowsRanges = true;
-        return walk.NextTransaction() && walk.Revision == revision ? new HistoryMark(revision, walk.Time) : null;
+        using var iterator = rows.Changes(new ChangePlace(revision));
+        iterator.ShowsRanges = true;
+        return iterator.NextTransaction() && iterator.Revision == revision ? new HistoryMark(revision, iterator.Time) : null;
     }
 
     /// <summary>Whether two marks have the same revision but are different transactions.</summary>

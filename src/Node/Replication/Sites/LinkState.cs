@@ -8,13 +8,13 @@ namespace RaftCluster.Node.Replication.Sites;
 /// the node's monotonic clock.
 /// </summary>
 /// <param name="Fault">Why it is stalled; null if it is not.</param>
-/// <param name="Whole">
+/// <param name="CaughtUpAt">
 /// The last timestamp as of which all of the site's changes have arrived, or when the link started.
 /// </param>
-internal sealed record LinkState(LinkFault? Fault, long Whole)
+internal sealed record LinkState(LinkException? Fault, long CaughtUpAt)
 {
     /// <summary>When the site last responded; null for never.</summary>
-    public long? Heard { get; init; }
+    public long? LastResponseAt { get; init; }
 
     /// <summary>The version of its program; null before its first response.</summary>
     public string? Version { get; init; }
@@ -40,31 +40,31 @@ internal sealed record LinkState(LinkFault? Fault, long Whole)
     public long? Confirmed { get; init; }
 
     /// <summary>The tables that the site shares with this one, as it last advertised them.</summary>
-    public ImmutableArray<ToldTable> Told { get; init; } = [];
+    public ImmutableArray<ToldTable> AdvertisedTables { get; init; } = [];
 
     /// <summary>
     /// The last head from the site up to which all its changes have arrived, with only the followed tables; null for
     /// none.
     /// </summary>
-    public PageHead? Settled { get; init; }
+    public PageHead? CaughtUpHead { get; init; }
 
     /// <summary>What the comparison that runs here has found so far; null when none runs.</summary>
     public ComparedRows? Comparing { get; init; }
 
     /// <summary>The number of the last comparison that the site has started.</summary>
-    public long RoundThere { get; init; }
+    public long RemoteRound { get; init; }
 
     /// <summary>What the site's own last comparison found; null for none.</summary>
-    public ComparedRows? ComparedThere { get; init; }
+    public ComparedRows? RemoteComparison { get; init; }
 
     /// <summary>The tables that the site knows of but does not share, so that its rows differ.</summary>
     /// <param name="shared">The tables that this site shares with it.</param>
-    public List<string> FindRefused(IEnumerable<Table> shared) =>
+    public List<string> FindRejected(IEnumerable<Table> shared) =>
     [
         .. shared.Where(table => table.Revision <= Confirmed).Select(static table => table.Name)
-            .Except(Told.Select(static told => told.Name)),
+            .Except(AdvertisedTables.Select(static advertised => advertised.Name)),
     ];
 
     /// <summary>For how long changes of the site may have been missing here.</summary>
-    public TimeSpan Lag(TimeProvider time) => Fault is null && Behind == 0 && Copying is null ? TimeSpan.Zero : time.GetElapsedTime(Whole);
+    public TimeSpan Lag(TimeProvider time) => Fault is null && Behind == 0 && Copying is null ? TimeSpan.Zero : time.GetElapsedTime(CaughtUpAt);
 }

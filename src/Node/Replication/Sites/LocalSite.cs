@@ -16,42 +16,42 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="Store">The rows.</param>
 /// <param name="Definitions">Finds tables.</param>
 /// <param name="Time">The node's clock.</param>
-/// <param name="RefuseRoom">
+/// <param name="CheckDiskSpace">
 /// Returns why the disks lack space for a transaction and changes of some weight; null if they have it.
 /// </param>
 internal sealed record LocalSite(
     IConsensus Consensus, IStateMachine Store, Definitions Definitions, TimeProvider Time,
-    Func<byte[], long, string?> RefuseRoom)
+    Func<byte[], long, string?> CheckDiskSpace)
 {
-    private const int MostCopiesInRow = 4;
+    private const int MaxCopiedTablesInRow = 4;
 
-    private static readonly TimeSpan _proposal = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan _proposalTimeout = TimeSpan.FromSeconds(60);
 
     /// <summary>
     /// The greatest weight that each link has tried to stage since it last applied staged changes. Each attempt leaves
     /// its chunks in the history, so a link must not start again until there is space for that much.
     /// </summary>
-    private readonly ConcurrentDictionary<string, long> _tried = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, long> _maxTriedWeight = new(StringComparer.Ordinal);
 
-    /// <inheritdoc cref="Core.Leases.LeaseKeeper.IsKeptAlive"/>
+    /// <inheritdoc cref="Core.Leases.LeaseService.IsKeptAlive"/>
     public Func<long, bool> IsKeptAlive { get; init; } = static _ => false;
 
     /// <summary>The revision that this node had applied when it became the leader.</summary>
-    public Func<long> LeadsSince { get; init; } = static () => 0;
+    public Func<long> LeaderSince { get; init; } = static () => 0;
 
-    /// <inheritdoc cref="LostVersions.IsDiskLow"/>
+    /// <inheritdoc cref="LostVersionRetention.IsDiskLow"/>
     public Func<bool> IsDiskLow { get; init; } = static () => false;
 
     /// <summary>
     /// The tables that a site shares with this one, as it last advertised them; null before its first response.
     /// </summary>
-    public Func<string, ImmutableArray<ToldTable>?> ToldBy { get; init; } = static _ => null;
+    public Func<string, ImmutableArray<ToldTable>?> AdvertisedBy { get; init; } = static _ => null;
 
     /// <summary>The memory budget for the rows of tables that are being copied.</summary>
     public MemoryBudget Transfers { get; init; } = new NodeBudgets().SiteTransfers;
 
     /// <summary>The cluster's clock, in microseconds since 1970.</summary>
-    public long Now => SharedChanges.Now(Consensus.Clock);
+    public long Now => SitePageBuilder.Now(Consensus.Clock);
 
     /// <inheritdoc cref="OwnSite.Rules"/>
     public int? Rules
@@ -84,7 +84,7 @@ internal sealed record LocalSite(
     {
         Invariant.Holds(site.Revision > 0, "a link writes only a row that it has read");
         (site, staged, changes) = await StageAsync(site, staged, changes, stop);
-        (site, var puts) = site.ToPuts(MayKeepCopiesApart(site));
+        (site, var puts) = site.ToPuts(MayStoreCopiedSeparately(site));
         var prefix = staged.Count > 0 ? StagedParts.PrefixOf(site.Name) : [];
         var merge = new Transaction(
             [.. tables.Take(Transaction.MaximumRequirements).Select(static table => table.Requirement!.Value)],
@@ -94,7 +94,7 @@ internal sealed record LocalSite(
         site = site with { Revision = await ProposeAsync(merge, site.EntryFormat, stop, staged.Weight) };
         if (staged.Count > 0)
         {
-            _ = _tried.TryRemove(site.Name, out _);
+            _ = _maxTriedWeight.TryRemove(site.Name, out _);
         }
 
         return site;
@@ -105,11 +105,11 @@ internal sealed record LocalSite(
     public async Task<(SiteRow Site, StagedParts Staged, ReadOnlyMemory<byte> Left)> StageAsync(
         SiteRow site, StagedParts staged, ReadOnlyMemory<byte> changes, CancellationToken stop)
     {
-        for (; changes.Length > StagedParts.Longest; changes = changes[StagedParts.Longest..])
+        for (; changes.Length > StagedParts.MaxChunkBytes; changes = changes[StagedParts.MaxChunkBytes..])
         {
-            var next = staged.ToNext(site, changes[..StagedParts.Longest]);
+            var next = staged.ToNext(site, changes[..StagedParts.MaxChunkBytes]);
             staged = staged with { Count = staged.Count + 1 };
-            var needed = _tried[site.Name] = Math.Max(staged.Weight, _tried.GetValueOrDefault(site.Name));
+            var needed = _maxTriedWeight[site.Name] = Math.Max(staged.Weight, _maxTriedWeight.GetValueOrDefault(site.Name));
             site = site with { Revision = await ProposeAsync(next, EntryFormats.OfLeaderless, stop, needed) };
         }
 
@@ -137,7 +137,7 @@ internal sealed record LocalSite(
 
     /// <summary>Writes a transaction, in the entry format that only nodes with shared tables apply.</summary>
     /// <returns>The revision afterwards.</returns>
-    /// <exception cref="LinkFault">It was not written, or may not have been.</exception>
+    /// <exception cref="LinkException">It was not written, or may not have been.</exception>
     public Task<long> ProposeAsync(Transaction transaction, CancellationToken stop) =>
         ProposeAsync(transaction, EntryFormats.OfLeaderless, stop);
 
@@ -149,7 +149,7 @@ internal sealed record LocalSite(
     /// Switches to a later version of the rules by which entries are applied. Nodes of older versions can't apply this
     /// entry.
     /// </summary>
-    public Task TakeRulesAsync(int rules, CancellationToken stop)
+    public Task AdoptRulesAsync(int rules, CancellationToken stop)
     {
         using var rows = Store.Read();
         var format = rules > 2 ? EntryFormats.OfHeldVersions : EntryFormats.OfSharedExpiry;
@@ -158,25 +158,25 @@ internal sealed record LocalSite(
 
     private async Task<long> ProposeAsync(Transaction transaction, byte format, CancellationToken stop, long weight = 0)
     {
-        var encoded = EntryCodec.EncodeTransactionOf(
+        var encoded = EntryCodec.EncodeTransactionWithFormat(
             Rules is null ? format : Math.Max(format, EntryFormats.OfSharedExpiry), transaction);
         // Positions and names need almost no space, and storing a confirmation lets history be compacted.
         if ((weight > 0 || transaction.Then is [Operation.MergeChanges { Changes.IsEmpty: false }, ..])
-            && RefuseRoom(encoded, weight) is { } full)
+            && CheckDiskSpace(encoded, weight) is { } full)
         {
-            throw new LinkFault(LinkReason.Here, full);
+            throw new LinkException(LinkReason.Here, full);
         }
 
-        using var limit = new TimeLimit(_proposal, Time, stop);
+        using var limit = new TimeLimit(_proposalTimeout, Time, stop);
         return await Consensus.ProposeAsync(encoded, Durability.Quorum, limit.Token) switch
         {
             Proposal.Done { Outcome: Outcome.Transacted { Succeeded: true } done } => done.Revision,
-            Proposal.Done => throw new LinkFault(LinkReason.Starting, "the site or a table was changed here meanwhile"),
-            Proposal.TooNew => throw new LinkFault(LinkReason.Version, "not all nodes here run a version with shared tables: 'raftctl status' shows them"),
-            Proposal.NoRoom tight => throw new LinkFault(
+            Proposal.Done => throw new LinkException(LinkReason.Starting, "the site or a table was changed here meanwhile"),
+            Proposal.TooNew => throw new LinkException(LinkReason.Version, "not all nodes here run a version with shared tables: 'raftctl status' shows them"),
+            Proposal.NoRoom tight => throw new LinkException(
                 LinkReason.Here, $"the disk of {tight.Node} has too little free space for the changes: give it more space"),
-            Proposal.Overloaded => throw new LinkFault(LinkReason.Here, "too many writes wait in this cluster"),
-            _ => throw new LinkFault(LinkReason.Here, "this cluster commits no writes now"),
+            Proposal.Overloaded => throw new LinkException(LinkReason.Here, "too many writes wait in this cluster"),
+            _ => throw new LinkException(LinkReason.Here, "this cluster commits no writes now"),
         };
     }
 
@@ -184,9 +184,9 @@ internal sealed record LocalSite(
     /// Whether to store the list of copied tables in a separate row. A short list stays in the site's row, so that a
     /// cluster with few shared tables can be downgraded to the last release.
     /// </summary>
-    private bool MayKeepCopiesApart(SiteRow site)
+    private bool MayStoreCopiedSeparately(SiteRow site)
     {
-        if (site.IsCopiedApart || site.Copied.Length <= MostCopiesInRow)
+        if (site.IsCopiedApart || site.Copied.Length <= MaxCopiedTablesInRow)
         {
             return site.IsCopiedApart;
         }

@@ -14,7 +14,7 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="log">Warned before rows of another site's clients expire.</param>
 internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
 {
-    private const int RowsAtOnce = 100;
+    private const int RowsPerBatch = 100;
 
     /// <summary>A search uses at most 1/50 of the leader's time.</summary>
     private const int TimeShare = 50;
@@ -62,21 +62,21 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
     {
         using var rows = local.Store.Read();
         var found = new List<Orphans>();
-        var own = OwnSite.Read(rows)?.Name;
-        HashSet<Expiry>? ownLeases = null;
+        var self = OwnSite.Read(rows)?.Name;
+        HashSet<Expiry>? localLeases = null;
         foreach (var (id, created, expiry) in ExpiryLeases.Proxies(rows))
         {
-            if (own is not null && expiry.Holder == SiteNames.HashOf(own))
+            if (self is not null && expiry.LeaseSite == SiteNames.HashOf(self))
             {
-                ownLeases ??= [.. LeaseRecord.All(rows).Select(one => ExpiryLeases.HeldBy(own, one.Id, one.Lease))];
-                if (!ownLeases.Contains(expiry))
+                localLeases ??= [.. LeaseRecord.All(rows).Select(one => ExpiryLeases.OfClientLease(self, one.Id, one.Lease))];
+                if (!localLeases.Contains(expiry))
                 {
-                    found.Add(new Orphans(id, created, expiry.Holder, TimeSpan.Zero));
+                    found.Add(new Orphans(id, created, expiry.LeaseSite, TimeSpan.Zero));
                 }
             }
-            else if (RowsWithoutHolder(rows, id, expiry.Holder).Any())
+            else if (RowsWithoutHolder(rows, id, expiry.LeaseSite).Any())
             {
-                found.Add(new Orphans(id, created, expiry.Holder, TimeSpan.FromMilliseconds(expiry.TtlMs)));
+                found.Add(new Orphans(id, created, expiry.LeaseSite, TimeSpan.FromMilliseconds(expiry.TtlMs)));
             }
         }
 
@@ -92,7 +92,7 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
             ending = [.. RowsWithoutHolder(rows, orphans.Lease, holder)];
         }
 
-        foreach (var chunk in ending.Chunk(RowsAtOnce))
+        foreach (var chunk in ending.Chunk(RowsPerBatch))
         {
             var trim = new Operation.TrimLease(orphans.Lease, orphans.Created, Term: 0, [.. chunk]);
             _ = await local.ProposeAsync(Transaction.Of(trim), stop);

@@ -8,32 +8,32 @@ namespace RaftCluster.Node.Replication.Sites;
 /// Streams the body of one <see cref="SitePage"/> in chunks. A page has complete transactions, and one of them can be
 /// larger than the node's memory.
 /// </summary>
-/// <param name="mostBytes">The approximate length of a chunk.</param>
+/// <param name="maxBytes">The approximate length of a chunk.</param>
 /// <param name="time">Measures the idle timeout.</param>
-internal sealed class PageBody(int mostBytes, TimeProvider time) : IDisposable
+internal sealed class PageBody(int maxBytes, TimeProvider time) : IDisposable
 {
     private readonly ChangeJoiner _joiner = new();
     private ArrayBufferWriter<byte> _bytes = null!;
-    private HttpResponseMessage? _answer;
+    private HttpResponseMessage? _response;
     private Stream _body = Stream.Null;
-    private TimeSpan _silence;
+    private TimeSpan _idleTimeout;
 
     /// <summary>Whether all changes were read.</summary>
     public bool IsAtEnd { get; private set; }
 
     /// <summary>Reads the head and the first changes.</summary>
-    /// <param name="answer">The response, which it disposes.</param>
+    /// <param name="response">The response, which it disposes.</param>
     /// <param name="format">The newest format that this site accepts.</param>
-    /// <param name="silence">How long the connection may be idle.</param>
+    /// <param name="idleTimeout">How long the connection may be idle.</param>
     /// <param name="stop">Cancels the read.</param>
-    public async Task<SitePage> BeginAsync(
-        HttpResponseMessage answer, byte format, TimeSpan silence, CancellationToken stop)
+    public async Task<SitePage> ReadHeadAsync(
+        HttpResponseMessage response, byte format, TimeSpan idleTimeout, CancellationToken stop)
     {
-        _answer = answer;
-_silence = silence;
-        _bytes = new((int)Math.Min(answer.Content.Headers.ContentLength ?? mostBytes, 4 << 20) + 1);
-        _body = await answer.Content.ReadAsStreamAsync(stop);
-        await FillAsync(mostBytes, stop);
+        _response = response;
+_idleTimeout = idleTimeout;
+        _bytes = new((int)Math.Min(response.Content.Headers.ContentLength ?? maxBytes, 4 << 20) + 1);
+        _body = await response.Content.ReadAsStreamAsync(stop);
+        await FillAsync(maxBytes, stop);
         await FillAsync(SitePage.StartOfChanges(_bytes.WrittenSpan), stop);
         var page = SitePage.Read(_bytes.WrittenMemory, format);
         return IsAtEnd ? page : page with { Changes = _joiner.Add(page.Changes.Span, isLast: false) };
@@ -43,7 +43,7 @@ _silence = silence;
     public async Task<ReadOnlyMemory<byte>> ReadAsync(CancellationToken stop)
     {
         _bytes.ResetWrittenCount();
-        await FillAsync(mostBytes, stop);
+        await FillAsync(maxBytes, stop);
         return _joiner.Add(_bytes.WrittenSpan, IsAtEnd);
     }
 
@@ -51,15 +51,15 @@ _silence = silence;
     public void Dispose()
     {
         _body.Dispose();
-        _answer?.Dispose();
+        _response?.Dispose();
     }
 
     private async Task FillAsync(long length, CancellationToken stop)
     {
-        using var limit = new TimeLimit(_silence, time, stop);
+        using var limit = new TimeLimit(_idleTimeout, time, stop);
         while (!IsAtEnd && _bytes.WrittenCount < length)
         {
-            limit.CancelAfter(_silence);
+            limit.CancelAfter(_idleTimeout);
             var read = await _body.ReadAsync(_bytes.GetMemory(), limit.Token);
             _bytes.Advance(read);
             IsAtEnd = read == 0;

@@ -33,8 +33,8 @@ internal static class PageFormats
     /// </remarks>
     public static bool AcceptsFutureTimes(IRowReader rows)
     {
-        var (own, others) = SiteRow.ReadAll(rows);
-        return own?.Format >= Third && others.All(static site => site.Format >= Third);
+        var (self, others) = SiteRow.ReadAll(rows);
+        return self?.Format >= Third && others.All(static site => site.Format >= Third);
     }
 
     /// <summary>
@@ -42,8 +42,8 @@ internal static class PageFormats
     /// </summary>
     /// <param name="rows">A read view.</param>
     /// <param name="sites">The sites of a table, with this one or without.</param>
-    public static byte OfAll(IRowReader rows, IEnumerable<string> sites) => OwnSite.Read(rows) is { } own
-        ? sites.Where(site => site != own.Name).Select(site => SiteRow.Read(rows, site)?.Format ?? First).Append(
-            own.Format).Min()
+    public static byte OfAll(IRowReader rows, IEnumerable<string> sites) => OwnSite.Read(rows) is { } self
+        ? sites.Where(site => site != self.Name).Select(site => SiteRow.Read(rows, site)?.Format ?? First).Append(
+            self.Format).Min()
         : First;
 }

@@ -10,8 +10,8 @@ namespace RaftCluster.Node.Replication.Sites;
 internal static class ShareAdvice
 {
     /// <summary>The table here is not shared.</summary>
-    public static string OfUnshared(string table, TableDefinition theirs, string teller) =>
-        $"it shares {table}, and the table {table} here is not shared: {Remedy(table, theirs, teller)} here to merge "
+    public static string OfUnshared(string table, TableDefinition theirs, string remoteSite) =>
+        $"it shares {table}, and the table {table} here is not shared: {Remedy(table, theirs, remoteSite)} here to merge "
         + $"the two{(MergeDefinition.HasSums(theirs) ? ", whose sums then add up" : "")}, or drop one of them";
 
     /// <summary>The other site still shares a table that this one has left.</summary>
@@ -27,9 +27,9 @@ internal static class ShareAdvice
         $"its {table} and the {table} here are two tables, and each has been shared with other sites. {Choice(table)}";
 
     /// <summary>The other site has just shared its table.</summary>
-    public static string OfNewcomer(string table, string teller) =>
+    public static string OfNewcomer(string table, string remoteSite) =>
         $"it has shared a table {table}, which has not joined the one here yet. If that lasts, 'raftctl site list' at "
-        + $"{teller} says why";
+        + $"{remoteSite} says why";
 
     /// <summary>The table here has rows from before its sharing, and this site has shared it earlier.</summary>
     public static string OfOldRows(string table, bool hasSums)
@@ -60,12 +60,12 @@ internal static class ShareAdvice
         + $"{site}, stop the old one and run 'raftctl site name {site}' at the new one";
 
     /// <summary>Both tables are shared, and their definitions differ.</summary>
-    public static string OfDifferent(string table, TableDefinition mine, TableDefinition theirs, string teller) =>
+    public static string OfDifferent(string table, TableDefinition mine, TableDefinition theirs, string remoteSite) =>
         mine.Conflicts == theirs.Conflicts
         ? $"both sites have defined the table {table}, and the definitions differ: "
             + $"make them the same with PUT /v1/tables/{table}?force=true, or unshare it at one site"
         : $"it shares {table} with the rule {theirs.Conflicts.Name()}, and this site with {mine.Conflicts.Name()}: "
-            + $"to follow it, run 'raftctl table unshare {table}', and then {Remedy(table, theirs, teller)}";
+            + $"to follow it, run 'raftctl table unshare {table}', and then {Remedy(table, theirs, remoteSite)}";
 
     /// <summary>A site that has left a table takes it only under a new sharing.</summary>
     private static string ChoiceOfTwoAges(string table) =>
@@ -78,7 +78,7 @@ internal static class ShareAdvice
         + $"unshare {table}', and then drop it, or share and join it again. The owner of the table that stays may "
         + "have to add those sites again";
 
-    private static string Remedy(string table, TableDefinition theirs, string teller)
+    private static string Remedy(string table, TableDefinition theirs, string remoteSite)
     {
         var rule = theirs.Conflicts.Name();
         // No option states the rules of columns, and a shell would misread other beginnings of keys.
@@ -94,6 +94,6 @@ internal static class ShareAdvice
         var homes = string.Concat(
             theirs.Homes.Select(
                 static home => home.Prefix.Length == 0 ? $" {home.Site}" : $" {home.Prefix}={home.Site}"));
-        return $"run 'raftctl table share {table} --with {teller} --conflicts {rule}{(homes.Length > 0 ? " --home" : "")}{homes}'";
+        return $"run 'raftctl table share {table} --with {remoteSite} --conflicts {rule}{(homes.Length > 0 ? " --home" : "")}{homes}'";
     }
 }

@@ -51,8 +51,8 @@ internal static class SharedLeases
 
         using var rows = local.Store.Read();
         var sharings = tables.ToDictionary(
-            static table => table.Here.Name,
-            table => HistoryMark.Of(rows, table.Here.Definition.Sharing.Since + 1),
+            static table => table.Local.Name,
+            table => HistoryMark.Of(rows, table.Local.Definition.Sharing.Since + 1),
             StringComparer.Ordinal);
         var leases = new List<long>();
         foreach (var (id, created, lease) in LeaseRecord.All(rows))
@@ -115,12 +115,12 @@ internal static class SharedLeases
     {
         if (revision < rows.OldestRevision)
         {
-            return revision <= local.LeadsSince();
+            return revision <= local.LeaderSince();
         }
 
         // A new leader still applies entries of earlier terms, so only the history tells exactly.
-        using var walk = rows.Changes(new ChangePlace(revision));
-        return walk.NextTransaction() && walk.Term < local.Consensus.LedTerm;
+        using var iterator = rows.Changes(new ChangePlace(revision));
+        return iterator.NextTransaction() && iterator.Term < local.Consensus.LedTerm;
     }
 
     private static bool IsShared(IRowReader rows, Definitions definitions, long id)

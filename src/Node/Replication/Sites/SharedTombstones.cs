@@ -12,10 +12,10 @@ namespace RaftCluster.Node.Replication.Sites;
 /// row.
 /// </summary>
 /// <param name="local">This cluster.</param>
-/// <param name="settled">The last head from a site up to which all its changes have arrived; null for none.</param>
-internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> settled)
+/// <param name="caughtUpHead">The last head from a site up to which all its changes have arrived; null for none.</param>
+internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> caughtUpHead)
 {
-    private const int AtOnce = 5000;
+    private const int RecordsPerBatch = 5000;
 
     private readonly Dictionary<string, (long, long)> _swept = new(StringComparer.Ordinal);
 
@@ -42,11 +42,11 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
     private List<(Table Table, (long Revision, long Time) Horizon)> FindHorizons()
     {
         using var rows = local.Store.Read();
-        var own = OwnSite.Read(rows)?.Name;
+        var self = OwnSite.Read(rows)?.Name;
 var found = new List<(Table, (long, long))>();
-        foreach (var table in SharedChanges.Tables(rows, local.Definitions).Where(static table => table.Definition.Conflicts != ConflictRule.Merge))
+        foreach (var table in SitePageBuilder.SharedTables(rows, local.Definitions).Where(static table => table.Definition.Conflicts != ConflictRule.Merge))
         {
-            var heads = table.Definition.Sites.Where(site => site != own).Select(settled).ToList();
+            var heads = table.Definition.Sites.Where(site => site != self).Select(caughtUpHead).ToList();
 #if CHAOS
             if (Mutant.Is(SiteMutants.ForgetDeletesEarly))
             {
@@ -55,7 +55,7 @@ var found = new List<(Table, (long, long))>();
             }
 
 #endif
-            if (heads.TrueForAll(head => head?.Tables.Any(told => told.Name == table.Name && told.Follows == table.Definition.Sharing.Base) == true))
+            if (heads.TrueForAll(head => head?.Tables.Any(advertised => advertised.Name == table.Name && advertised.Follows == table.Definition.Sharing.Base) == true))
             {
                 found.Add((table, (heads.Min(static head => head!.Confirmed), Math.Min(rows.Position.Time, heads.Min(static head => head!.Time)))));
             }
@@ -69,10 +69,10 @@ var found = new List<(Table, (long, long))>();
     private KeyRange? Find(Table table, KeyRange keys, (long Revision, long Time) horizon, ArrayBufferWriter<byte> changes)
     {
         using var rows = local.Store.Read();
-        var looked = 0;
+        var scanned = 0;
         foreach (var row in rows.Range(SystemTables.Versions, keys, rows.Position.Revision))
         {
-            if (looked++ == AtOnce)
+            if (scanned++ == RecordsPerBatch)
             {
                 return keys with { Start = row.Key };
             }

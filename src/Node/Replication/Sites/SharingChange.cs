@@ -12,23 +12,23 @@ internal static class SharingChange
 {
     /// <summary>Completes a definition with the table's sharing: its sites, rules and homes.</summary>
     /// <param name="before">The current definition, which is shared.</param>
-    /// <param name="wanted">A definition without <c>sites</c>; afterwards the completed one.</param>
+    /// <param name="requested">A definition without <c>sites</c>; afterwards the completed one.</param>
     /// <returns>The validation error; null if it is valid.</returns>
-    public static Fault? Complete(TableDefinition before, ref TableDefinition wanted)
+    public static Fault? Complete(TableDefinition before, ref TableDefinition requested)
     {
-        wanted = wanted with { Sites = before.Sites, Conflicts = before.Conflicts, Homes = before.Homes };
-        if (wanted.IsFree)
+        requested = requested with { Sites = before.Sites, Conflicts = before.Conflicts, Homes = before.Homes };
+        if (requested.IsFree)
         {
             return null;
         }
 
         var rules = MergeDefinition.RulesOf(before);
-        wanted = wanted with
+        requested = requested with
         {
             Columns =
-                [.. wanted.Columns.Select(column => column with { Merge = rules.GetValueOrDefault(column.Name) })],
+                [.. requested.Columns.Select(column => column with { Merge = rules.GetValueOrDefault(column.Name) })],
         };
-        return wanted.Columns.Select(static column => MergeDefinition.Check(column)?.In(Places.Member("", column.Name)))
+        return requested.Columns.Select(static column => MergeDefinition.Check(column)?.In(JsonPaths.Member("", column.Name)))
             .FirstOrDefault(static fault => fault is not null);
     }
 
@@ -66,7 +66,7 @@ internal static class SharingChange
     /// <returns>The validation error; null if it is valid.</returns>
     public static Fault? Decide(IRowReader rows, Table? known, bool isForced, ref TableDefinition after)
     {
-        var own = OwnSite.Read(rows)?.Name;
+        var self = OwnSite.Read(rows)?.Name;
 var before = known?.Definition;
         if (after.Sites.IsEmpty)
         {
@@ -79,20 +79,20 @@ var before = known?.Definition;
             }
 
             // With two sites the sharing ends for both, and no home is left behind.
-            return !isForced && before is { Sites.Length: > 2 } && before.Homes.Any(home => home.Site == own)
+            return !isForced && before is { Sites.Length: > 2 } && before.Homes.Any(home => home.Site == self)
                 ? new Fault(
                     "home",
-                    $"has rows that are written at {own}, and the other sites continue: give them away first with "
+                    $"has rows that are written at {self}, and the other sites continue: give them away first with "
                     + "'raftctl table home'. If no other site has this table any more, unshare it with --force")
                 : null;
         }
 
-        if (own is null || !after.Sites.Contains(own))
+        if (self is null || !after.Sites.Contains(self))
         {
-            return new Fault("sites", own is null ? "needs a name for this cluster: run 'raftctl site name NAME' first" : $"must name this site, {own}, too");
+            return new Fault("sites", self is null ? "needs a name for this cluster: run 'raftctl site name NAME' first" : $"must name this site, {self}, too");
         }
 
-        if (HomeDefinition.Decide(before, after, own, isForced, out var homes) is { } elsewhere)
+        if (HomeDefinition.Decide(before, after, self, isForced, out var homes) is { } elsewhere)
         {
             return elsewhere;
         }
@@ -100,10 +100,10 @@ var before = known?.Definition;
         if (before is not { Sites.IsEmpty: false })
         {
             var hasRows = known is not null && rows.SizeOf(known.Name).Rows > 0;
-            var sharing = new TableSharing(1, rows.Position.Revision, SiteIds.NewBase(own, hasRows));
+            var sharing = new TableSharing(1, rows.Position.Revision, SiteIds.NewBase(self, hasRows));
             after = after with { Homes = homes, Sharing = sharing };
             var hasSums = MergeDefinition.HasSums(after);
-            return hasSums && after.Sites[0] != own && hasRows
+            return hasSums && after.Sites[0] != self && hasRows
                 ? new Fault("sites", $"names {after.Sites[0]} first, and the sums in the rows here would be added to those there: drop the table here, and it is copied")
                 : null;
         }
@@ -116,14 +116,14 @@ var before = known?.Definition;
             Homes = homes,
             Sharing = before.Sharing with { Edition = before.Sharing.Edition + (isSame ? 0 : 1), IsHeld = isHeld },
         };
-        if (isSame || before.Sites[0] == own)
+        if (isSame || before.Sites[0] == self)
         {
             return null;
         }
 
         // The overruling site becomes the owner, so that the others can detect it if the former owner kept changing the
         // table.
-        after = after with { Sites = [own, .. after.Sites.Remove(own)] };
+        after = after with { Sites = [self, .. after.Sites.Remove(self)] };
         return isForced ? null : new Fault(
             "sites", $"names {before.Sites[0]} first, where the table is defined: change it there, and the others follow. If that site is lost for good, add force=true");
     }

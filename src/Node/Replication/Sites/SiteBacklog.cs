@@ -22,14 +22,14 @@ internal readonly record struct SiteBacklog(long Revisions, TimeSpan Age)
             return default;
         }
 
-        using var walk = rows.Changes(new ChangePlace(Math.Max(last + 1, rows.OldestRevision)));
-        walk.ShowsRanges = true;
-        for (var skipped = 0; walk.NextTransaction(); skipped++)
+        using var iterator = rows.Changes(new ChangePlace(Math.Max(last + 1, rows.OldestRevision)));
+        iterator.ShowsRanges = true;
+        for (var skipped = 0; iterator.NextTransaction(); skipped++)
         {
             // No site confirms a revision that only moves a link's position.
-            if (skipped == 1000 || !walk.NextChange() || !walk.Table.SequenceEqual("$sites"u8))
+            if (skipped == 1000 || !iterator.NextChange() || !iterator.Table.SequenceEqual("$sites"u8))
             {
-                return new SiteBacklog(rows.Position.Revision - last - skipped, TimeSpan.FromMicroseconds(Math.Max(0, now - walk.Time)));
+                return new SiteBacklog(rows.Position.Revision - last - skipped, TimeSpan.FromMicroseconds(Math.Max(0, now - iterator.Time)));
             }
         }
 
@@ -40,7 +40,7 @@ internal readonly record struct SiteBacklog(long Revisions, TimeSpan Age)
     public static long? OldestNeeded(IRowReader rows)
     {
         var sites = SiteRow.ReadAll(rows).Others;
-        var tables = sites.IsEmpty ? [] : SharedChanges.Tables(rows, new Definitions()).ToList();
+        var tables = sites.IsEmpty ? [] : SitePageBuilder.SharedTables(rows, new Definitions()).ToList();
         return sites.Min(site => NeededFrom(tables.FindAll(table => table.Definition.Sites.Contains(site.Name)), site.Confirmed));
     }
 

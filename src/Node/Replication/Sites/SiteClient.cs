@@ -18,10 +18,10 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
     /// <summary>How long a site holds a request open while it has no changes.</summary>
     public static readonly TimeSpan Poll = TimeSpan.FromSeconds(2);
 
-    private const int LongestRefusal = 64 << 10;
+    private const int MaxRejectionLength = 64 << 10;
 
     private readonly ConcurrentDictionary<Uri, long> _failed = new();
-    private readonly TableLists _heard = new();
+    private readonly TableLists _tableLists = new();
     private readonly SiteTokens _tokens = new(options.SiteTokens);
     private readonly HttpClient _http = new(options.Network ?? new SocketsHttpHandler
     {
@@ -51,10 +51,10 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
     public IEnumerable<Uri> AddressesOf(SiteRow site) => site.Urls.OrderBy(url => _failed.GetValueOrDefault(url));
 
     /// <summary>Records that an address has failed.</summary>
-    public void Avoid(Uri url) => _failed[url] = Interlocked.Increment(ref _failures);
+    public void MarkFailed(Uri url) => _failed[url] = Interlocked.Increment(ref _failures);
 
     /// <summary>Sends a request.</summary>
-    /// <exception cref="LinkFault">The token can't be read.</exception>
+    /// <exception cref="LinkException">The token can't be read.</exception>
     public Task<HttpResponseMessage> SendAsync(string site, HttpRequestMessage request, HttpCompletionOption until, CancellationToken stop)
     {
         if (_tokens.Find(site) is { } token)
@@ -66,57 +66,57 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
     }
 
     /// <summary>Requests a page of changes from a site.</summary>
-    /// <param name="own">This cluster.</param>
+    /// <param name="self">This cluster.</param>
     /// <param name="site">The site's name.</param>
     /// <param name="url">One of its nodes.</param>
     /// <param name="query">The query string that selects the page.</param>
-    /// <param name="silence">
+    /// <param name="idleTimeout">
     /// How long the connection may be idle. The complete response has no limit, because a long transaction on a slow
     /// link takes its time.
     /// </param>
     /// <param name="body">Takes ownership of the response, and streams the changes that the result lacks.</param>
     /// <param name="stop">Cancels the request.</param>
-    public async Task<SitePage> AskAsync(
-        OwnSite own, string site, Uri url, string query, TimeSpan silence, PageBody body, CancellationToken stop)
+    public async Task<SitePage> GetPageAsync(
+        OwnSite self, string site, Uri url, string query, TimeSpan idleTimeout, PageBody body, CancellationToken stop)
     {
-        using var limit = new TimeLimit(silence, time, stop);
+        using var limit = new TimeLimit(idleTimeout, time, stop);
         using var request = new HttpRequestMessage(
             HttpMethod.Get,
-            At(url, $"/v1/sites/{own.Name}/changes?id={SiteIds.Text(own.Id)}&lineage={SiteIds.Text(own.Lineage)}&{query}"));
+            At(url, $"/v1/sites/{self.Name}/changes?id={SiteIds.Text(self.Id)}&lineage={SiteIds.Text(self.Lineage)}&{query}"));
         // Older sites reject a parameter that they don't know, and ignore this header.
-        var known = _heard.Of(site);
+        var known = _tableLists.Of(site);
         request.Headers.TryAddWithoutValidation(
-            "Accept", $"{SitePage.ContentType}; format={own.Format}; list={SiteIds.Text(known?.Id ?? 0)}");
-        var answer = await SendAsync(site, request, HttpCompletionOption.ResponseHeadersRead, limit.Token);
-        if (answer.Content.Headers.ContentType?.MediaType != SitePage.ContentType)
+            "Accept", $"{SitePage.ContentType}; format={self.Format}; list={SiteIds.Text(known?.Id ?? 0)}");
+        var response = await SendAsync(site, request, HttpCompletionOption.ResponseHeadersRead, limit.Token);
+        if (response.Content.Headers.ContentType?.MediaType != SitePage.ContentType)
         {
-            using var refusal = answer;
-            await refusal.Content.LoadIntoBufferAsync(LongestRefusal, limit.Token);
-            throw Refusal(own.Name, site, refusal, await refusal.Content.ReadAsByteArrayAsync(limit.Token));
+            using var rejection = response;
+            await rejection.Content.LoadIntoBufferAsync(MaxRejectionLength, limit.Token);
+            throw Rejection(self.Name, site, rejection, await rejection.Content.ReadAsByteArrayAsync(limit.Token));
         }
 
-        var page = await body.BeginAsync(answer, own.Format, silence, stop);
-        return page with { Head = _heard.Complete(site, known, page.Head) };
+        var page = await body.ReadHeadAsync(response, self.Format, idleTimeout, stop);
+        return page with { Head = _tableLists.Complete(site, known, page.Head) };
     }
 
     /// <inheritdoc/>
     public void Dispose() => _http.Dispose();
 
-    private static LinkFault Refusal(string own, string site, HttpResponseMessage answer, byte[] body)
+    private static LinkException Rejection(string self, string site, HttpResponseMessage response, byte[] body)
     {
-        if (answer.Content.Headers.ContentType?.MediaType != "application/problem+json")
+        if (response.Content.Headers.ContentType?.MediaType != "application/problem+json")
         {
-            return new LinkFault(LinkReason.Unreachable, $"its address returns {(int)answer.StatusCode} {answer.ReasonPhrase}, and not as a node does");
+            return new LinkException(LinkReason.Unreachable, $"its address returns {(int)response.StatusCode} {response.ReasonPhrase}, and not as a node does");
         }
 
         using var problem = JsonDocument.Parse(body);
         var detail = problem.RootElement.GetProperty("detail").GetString();
-        return (answer.StatusCode, problem.RootElement.GetProperty("code").GetString()) switch
+        return (response.StatusCode, problem.RootElement.GetProperty("code").GetString()) switch
         {
             (_, "no-such-resource") => new(LinkReason.Version, "it runs a version without shared tables: upgrade it"),
             (_, "unauthenticated" or "forbidden") => new(
                 LinkReason.Refused,
-                $"it rejects the request: {detail}. Run 'raftctl token create {own} --role site' there, and put the line '{site} TOKEN' into the file of --site-tokens here"),
+                $"it rejects the request: {detail}. Run 'raftctl token create {self} --role site' there, and put the line '{site} TOKEN' into the file of --site-tokens here"),
             (HttpStatusCode.Conflict, _) => new(LinkReason.OtherSite, $"it rejects the request: {detail}"),
             ( >= HttpStatusCode.InternalServerError, _) => new(LinkReason.Unreachable, $"it can't respond now: {detail}"),
             _ => new(LinkReason.Refused, $"it rejects the request: {detail}"),

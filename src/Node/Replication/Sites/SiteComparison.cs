@@ -25,10 +25,10 @@ internal sealed record ComparedRows(long Round, long Ended = 0, long Rows = 0, l
 /// <param name="local">This cluster.</param>
 /// <param name="round">The comparison's number.</param>
 /// <param name="repaired">How many rows an earlier comparison had repaired when this one replaced it.</param>
-/// <param name="goal">The other site's newest revision when the comparison started.</param>
-internal sealed class SiteComparison(LocalSite local, long round, long repaired, long goal)
+/// <param name="startRevision">The other site's newest revision when the comparison started.</param>
+internal sealed class SiteComparison(LocalSite local, long round, long repaired, long startRevision)
 {
-    private const int MostBytes = 8 << 20;
+    private const int MaxBytes = 8 << 20;
 
     private readonly HashSet<string> _done = new(StringComparer.Ordinal);
     private CopiedTable? _table;
@@ -41,51 +41,51 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     /// <summary>
     /// Whether the link has everything that the site had at the start. An earlier page would lack rows.
     /// </summary>
-    public bool IsReady(SiteRow site, PageHead head) => site.Position >= Math.Min(goal, head.Revision);
+    public bool IsReady(SiteRow site, PageHead head) => site.Position >= Math.Min(startRevision, head.Revision);
 
     /// <summary>Compares the next page. After the last one, it stores the result in the site's row.</summary>
-    /// <param name="own">This site.</param>
+    /// <param name="self">This site.</param>
     /// <param name="site">The site's row, with the position up to which its changes are here.</param>
     /// <param name="head">The site's latest head.</param>
     /// <param name="tables">The tables that the link follows.</param>
-    /// <param name="ask">Requests a page from the site.</param>
+    /// <param name="fetch">Requests a page from the site.</param>
     /// <param name="stop">Cancels the step.</param>
     /// <returns>Whether the comparison has ended.</returns>
     public async Task<bool> StepAsync(
-        OwnSite own, SiteRow site, PageHead head, List<LinkedTable> tables, Func<string, Task<SitePage>> ask,
+        OwnSite self, SiteRow site, PageHead head, List<LinkedTable> tables, Func<string, Task<SitePage>> fetch,
         CancellationToken stop)
     {
-        var table = tables.Find(one => one.Copy == _table) ?? tables.Find(one => !_done.Contains(one.Here.Name));
+        var table = tables.Find(one => one.Copy == _table) ?? tables.Find(one => !_done.Contains(one.Local.Name));
         if (table is null)
         {
-            Found = Found with { Skipped = SkippedTables.Find(local, own, head, tables) };
+            Found = Found with { Skipped = SkippedTables.Find(local, self, head, tables) };
             _ = await local.ApplyAsync(site with { Compared = Found with { Ended = local.Now } }, default, [], stop);
             return true;
         }
 
         (_table, _after) = (table.Copy, table.Copy == _table ? _after : []);
-        var query = TableTransfer.QueryOf(table.Here.Name, site.Position, _after);
+        var query = TableTransfer.QueryOf(table.Local.Name, site.Position, _after);
         // Compare hashes first, and fetch the rows only if they differ.
-        var page = site.Format >= PageFormats.Second ? await ask($"{query}&digest=true") : null;
-        var same = page is null ? null : CountIfSame(own, site, table.Here, page.Head);
-        page = same is null ? await ask(query) : page!;
+        var page = site.Format >= PageFormats.Second ? await fetch($"{query}&digest=true") : null;
+        var same = page is null ? null : CountIfSame(self, site, table.Local, page.Head);
+        page = same is null ? await fetch(query) : page!;
         if (page.Head.Next == 0 || page.Head.Site.Id != site.Id)
         {
             // The site has lost that history or has a new id. The link handles that.
             return false;
         }
 
-        _forgotten = _after.Length == 0 ? HeardChanges.ForgottenOf(local, table.Here, page.Head) : _forgotten;
+        _forgotten = _after.Length == 0 ? IncomingChanges.ForgottenOf(local, table.Local, page.Head) : _forgotten;
         if (same is { } count)
         {
             Found = Found with { Rows = Found.Rows + count };
         }
         else
         {
-            site = await RepairAsync(site, table.Here, page, stop);
+            site = await RepairAsync(site, table.Local, page, stop);
         }
 
-        if (page.Head.After is { } after && !SharedChanges.IsAmongLost(after))
+        if (page.Head.After is { } after && !SitePageBuilder.IsAmongLost(after))
         {
             _after = after;
             return false;
@@ -93,12 +93,12 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
 
         if (_forgotten is { } forgotten)
         {
-            var last = new ChangeParts(MostBytes);
+            var last = new ChangeChunks(MaxBytes);
             last.Add(forgotten);
-            _ = await local.ApplyAsync(site, last.Rest, [table.Here], stop);
+            _ = await local.ApplyAsync(site, last.Rest, [table.Local], stop);
         }
 
-        _ = _done.Add(table.Here.Name);
+        _ = _done.Add(table.Local.Name);
         _table = null;
         return false;
     }
@@ -106,10 +106,10 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     /// <summary>
     /// The number of rows in the page, if this site would send exactly the same page; otherwise null.
     /// </summary>
-    private int? CountIfSame(OwnSite own, SiteRow site, Table table, PageHead theirs)
+    private int? CountIfSame(OwnSite self, SiteRow site, Table table, PageHead theirs)
     {
         using var rows = local.Store.Read();
-        var changes = new SharedChanges(rows, local.Definitions, own, site, site.Id, local.Consensus.Clock)
+        var changes = new SitePageBuilder(rows, local.Definitions, self, site, site.Id, local.Consensus.Clock)
         { Format = site.Format };
         return changes.Copy(table.Name, rows.Position.Revision, _after, withLost: false) is { } mine
             && mine.ToDigest().Head.Digest == theirs.Digest
@@ -120,34 +120,34 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
 
     private async Task<SiteRow> RepairAsync(SiteRow site, Table table, SitePage page, CancellationToken stop)
     {
-        var parts = new ChangeParts(MostBytes);
+        var chunks = new ChangeChunks(MaxBytes);
 var lacking = new List<SharedRecord>();
 var count = 0;
         using (var rows = local.Store.Read())
         {
             // Each site drops lost versions on its own schedule, so they don't count as differences.
-            var told = HeardChanges.ListOf(page.Changes).Where(static one => one.Kind != SiteChangeKind.Lost);
-            foreach (var change in told)
+            var received = IncomingChanges.ListOf(page.Changes).Where(static one => one.Kind != SiteChangeKind.Lost);
+            foreach (var change in received)
             {
-                var record = HeardChanges.CheckCopied(change, table, local.Now, rows);
+                var record = IncomingChanges.CheckLeaderless(change, table, local.Now, rows);
                 count++;
-                if (HeardChanges.IsNew(rows, table, change.Kind, record))
+                if (IncomingChanges.IsNew(rows, table, change.Kind, record))
                 {
-                    if (!HeardChanges.LacksOnlyDeadline(rows, table, record))
+                    if (!IncomingChanges.LacksOnlyDeadline(rows, table, record))
                     {
                         lacking.Add(record);
                     }
 
-                    parts.Add(rows, change, record);
-                    parts.MayCut();
+                    chunks.Add(rows, change, record);
+                    chunks.EndChunkIfFull();
                 }
             }
         }
 
-        parts.Cut();
-        site = await parts.ApplyFullAsync(local, site, [table], stop);
+        chunks.EndChunk();
+        site = await chunks.ApplyFullAsync(local, site, [table], stop);
         using var merged = local.Store.Read();
-        var left = lacking.Count(record => HeardChanges.IsNew(merged, table, SiteChangeKind.Row, record));
+        var left = lacking.Count(record => IncomingChanges.IsNew(merged, table, SiteChangeKind.Row, record));
         Found = Found with
         {
             Rows = Found.Rows + count,

@@ -23,7 +23,7 @@ internal static class SiteIds
     /// <summary>
     /// Whether the sharing with this base origin started with rows. Versions before 0.4.0 don't record that.
     /// </summary>
-    public static bool BeganWithRows(ulong baseOrigin) => (baseOrigin & WithRows) != 0;
+    public static bool StartedWithRows(ulong baseOrigin) => (baseOrigin & WithRows) != 0;
 
     public static ulong New(string site) =>
         (SiteNames.HashOf(site) << 32) | (uint)RandomNumbers.Next(1, int.MaxValue);

@@ -10,15 +10,15 @@ internal sealed partial class SiteLink
     public TimeSpan ComparisonPeriod { get; init; } = TimeSpan.FromHours(6);
 
     /// <summary>The number of the last comparison that an operator has requested; 0 for none.</summary>
-    public Func<long> AskedRound { get; init; } = static () => 0;
+    public Func<long> RequestedRound { get; init; } = static () => 0;
 
     private async Task CompareAsync(PageHead head, List<LinkedTable> followed, CancellationToken stop)
     {
-        var (own, site) = Read();
+        var (self, site) = Read();
         var done = site.Compared ?? new ComparedRows(0);
         var age = TimeSpan.FromMicroseconds(Math.Abs(local.Now - done.Ended));
         var isDue = followed.Count > 0 && age >= ComparisonPeriod;
-        var round = Math.Max(Math.Max(site.Round, head.Round), Math.Max(AskedRound(), isDue ? done.Round + 1 : 0));
+        var round = Math.Max(Math.Max(site.Round, head.Round), Math.Max(RequestedRound(), isDue ? done.Round + 1 : 0));
         if (round == done.Round || head.Next - 1 < site.Position)
         {
             return;
@@ -29,7 +29,7 @@ internal sealed partial class SiteLink
         {
             // The other site learns the number from this row, and compares too.
             _ = await local.ApplyAsync(site with { Round = round }, default, [], stop);
-            _isAtRest = false;
+            _isCaughtUp = false;
             return;
         }
 
@@ -49,10 +49,10 @@ internal sealed partial class SiteLink
             return;
         }
 
-        var begun = local.Time.GetTimestamp();
+        var started = local.Time.GetTimestamp();
         var hasEnded = await _comparison.StepAsync(
-            own, site, head, followed, query => AskAsync(own, site, query, stop), stop);
-        _lastPage = (local.Time.GetTimestamp(), local.Time.GetElapsedTime(begun));
+            self, site, head, followed, query => GetPageAsync(self, site, query, stop), stop);
+        _lastPage = (local.Time.GetTimestamp(), local.Time.GetElapsedTime(started));
         if (hasEnded && _comparison.Found is var found && found.Repaired + found.Left > 0)
         {
             LogDiffered(log, name, found.Repaired, found.Left);

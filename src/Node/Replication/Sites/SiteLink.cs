@@ -20,32 +20,32 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     /// <summary>
     /// A confirmation of this many revisions is stored even without changes, so that their history can be compacted.
     /// </summary>
-    private const long WorthNoting = 1000;
+    private const long MinRevisionsToStore = 1000;
 
     /// <summary>
     /// While writes keep coming, the link pauses this long to batch them. Few large entries cost less than many small
     /// ones.
     /// </summary>
-    private static readonly TimeSpan _gather = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan _batchDelay = TimeSpan.FromMilliseconds(10);
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan _silence = SiteClient.Poll + TimeSpan.FromSeconds(4);
+    private static readonly TimeSpan _idleTimeout = SiteClient.Poll + TimeSpan.FromSeconds(4);
 
-    private readonly HeardTables _tables = new(local);
+    private readonly DefinitionSync _tables = new(local);
     private readonly Queue<TimeSpan> _offsets = new();
-    private readonly OwnHistory _history = new(local);
+    private readonly SiteRollbackDetector _rollback = new(local);
     // The position in memory, which may be ahead of the stored one. It is valid while the site's row has the revision
     // Row.
     private (long Row, long Next, bool Moved, long Noted, HistoryMark? Mark) _cursor;
     private (long Revision, long At) _goal;
-    private TableTransfer? _copy;
-    private bool _isAtRest;
-    private int _turn;
+    private TableTransfer? _transfer;
+    private bool _isCaughtUp;
+    private int _addressIndex;
     private int _failures;
     private int _timeouts;
 
     /// <summary>The link's status. Safe to read from any thread.</summary>
-    public LinkState State { get; private set; } = new(new LinkFault(LinkReason.Starting, "it was not contacted yet"), local.Time.GetTimestamp());
+    public LinkState State { get; private set; } = new(new LinkException(LinkReason.Starting, "it was not contacted yet"), local.Time.GetTimestamp());
 
     /// <summary>Runs while this node is the leader.</summary>
     public async Task RunAsync(CancellationToken stop)
@@ -66,15 +66,15 @@ _timeouts = 0;
             catch (Exception failed)
             {
                 // No response of another site may end the link, or the node.
-                var fault = LinkFault.Of(failed);
+                var fault = LinkException.Of(failed);
                 if (!stop.IsCancellationRequested && fault.Reason != LinkReason.Starting)
                 {
                     Report(fault);
                 }
 
-                _turn = _turn + 1;
+                _addressIndex = _addressIndex + 1;
 _failures = Math.Min(_failures + 1, 10);
-_isAtRest = false;
+_isCaughtUp = false;
                 _timeouts += failed is OperationCanceledException ? 1 : 0;
                 await Task.Delay(_pause * _failures, local.Time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
@@ -83,23 +83,23 @@ _isAtRest = false;
 
     private async Task StepAsync(CancellationToken stop)
     {
-        var (own, site) = Read();
+        var (self, site) = Read();
         if (site.IsSuspended)
         {
-            throw new LinkFault(LinkReason.Here, ShareAdvice.OfRestored(own.Name));
+            throw new LinkException(LinkReason.Here, ShareAdvice.OfRestored(self.Name));
         }
 
         _cursor = _cursor.Row == site.Revision
             ? _cursor
             : (site.Revision, site.Position + 1, false, local.Time.GetTimestamp(), site.Mark);
         var from = _cursor.Next;
-        var wait = Duration.Format(!_isAtRest ? TimeSpan.Zero : _comparison is null ? SiteClient.Poll : _gather);
+        var wait = Duration.Format(!_isCaughtUp ? TimeSpan.Zero : _comparison is null ? SiteClient.Poll : _batchDelay);
         var query = string.Create(CultureInfo.InvariantCulture, $"from={from}&wait={wait}");
-        using var body = new PageBody(StagedParts.Longest, local.Time);
-        var page = await AskAsync(own, site, query, body, stop);
+        using var body = new PageBody(StagedParts.MaxChunkBytes, local.Time);
+        var page = await GetPageAsync(self, site, query, body, stop);
         var head = page.Head;
-        _isAtRest = false;
-        if (await _history.RecoverAsync(own, head, stop))
+        _isCaughtUp = false;
+        if (await _rollback.RecoverAsync(self, head, stop))
         {
             LogSetBack(log, name);
             return;
@@ -107,7 +107,7 @@ _isAtRest = false;
 
         if (head.IsIdRetired is not null && site.HasRetired(head.Site.Id))
         {
-            throw new LinkFault(
+            throw new LinkException(
                 LinkReason.OtherSite,
                 "it shows an id that it has retired: its folders were rolled back. It gets a new id when it contacts this "
                 + "site");
@@ -115,31 +115,31 @@ _isAtRest = false;
 
         // Handle the tables that the other site no longer advertises, unless it was rolled back.
         if (!HistoryMark.Differ(_cursor.Mark, head.Before)
-            && await new Departures(local).FollowAsync(own, site, head, stop))
+            && await new Departures(local).FollowAsync(self, site, head, stop))
         {
             return;
         }
 
         if (head.Site.Id != site.Id || head.Next == 0)
         {
-            await BeginAnewAsync(site, head, stop);
+            await RestartAsync(site, head, stop);
             return;
         }
 
         if (head.Site.Format != site.Format)
         {
             // A comparison tells both sites which of the existing rows are on clients' leases.
-            var compares = !site.Copied.IsEmpty && Math.Min(own.Format, head.Site.Format) >= PageFormats.Third;
+            var compares = !site.Copied.IsEmpty && Math.Min(self.Format, head.Site.Format) >= PageFormats.Third;
             var round = compares ? Math.Max(site.Round, head.Round) + 1 : site.Round;
             _ = await local.ApplyAsync(site with { Format = head.Site.Format, Round = round }, default, [], stop);
             return;
         }
 
         // While all other sites run 0.2.0, the cluster can still be downgraded to that version.
-        if (own.Format > (own.Rules ?? 1) && site.Format >= PageFormats.Second && !head.Tables.IsEmpty)
+        if (self.Format > (self.Rules ?? 1) && site.Format >= PageFormats.Second && !head.Tables.IsEmpty)
         {
             // Each page format comes with the rules of the same number.
-            await local.TakeRulesAsync(own.Format, stop);
+            await local.AdoptRulesAsync(self.Format, stop);
             return;
         }
 
@@ -148,22 +148,22 @@ _isAtRest = false;
             // Only the stored position tells that site what it has lost. No changes arrived after it, so resume from
             // there.
             _cursor = default;
-            throw new LinkFault(
+            throw new LinkException(
                 LinkReason.OtherSite,
                 $"it has lost its revision {from - 1}: its folders were rolled back. It gets a new id when it contacts this "
                 + $"site. "
                 + "If it runs 0.2.0, upgrade it, or restore it from a backup of itself");
         }
 
-        var (tables, problem) = await _tables.DefineAsync(own, site, head, stop);
+        var (tables, problem) = await _tables.DefineAsync(self, site, head, stop);
         var copies = site.Copied.ToHashSet();
         var followed = tables.FindAll(table => copies.Contains(table.Copy));
         // A new table is copied at the revision of those that are followed, so that no transaction is split between
         // them.
-        var missing = tables.Except(followed).Where(table => followed.Count == 0 || table.Told.Revision < from).ToList();
+        var missing = tables.Except(followed).Where(table => followed.Count == 0 || table.Advertised.Revision < from).ToList();
         if (missing.Count > 0)
         {
-            await CopyAsync(own, site, missing, followed.Count == 0 ? null : from - 1, head, problem, stop);
+            await CopyAsync(self, site, missing, followed.Count == 0 ? null : from - 1, head, problem, stop);
             return;
         }
 
@@ -172,18 +172,18 @@ _isAtRest = false;
             ? new SitePage(head with { Next = head.Revision + 1 }, default)
             : page;
 #endif
-        var count = await FollowAsync(own, site, page, body, followed, stop);
-        foreach (var table in followed.Where(table => table.Told.Revision < head.Next))
+        var count = await ApplyPageAsync(self, site, page, body, followed, stop);
+        foreach (var table in followed.Where(table => table.Advertised.Revision < head.Next))
         {
-            await _tables.TakeHomesAsync(table, own.Name, name, stop);
+            await _tables.AdoptHomesAsync(table, self.Name, name, stop);
         }
 
         Report(problem);
-        Advance(head, followed, tables.Except(followed).FirstOrDefault()?.Here.Name);
+        UpdateState(head, followed, tables.Except(followed).FirstOrDefault()?.Local.Name);
         await CompareAsync(head, followed, stop);
-        if (_isAtRest && count > 1)
+        if (_isCaughtUp && count > 1)
         {
-            await Task.Delay(_gather, local.Time, stop);
+            await Task.Delay(_batchDelay, local.Time, stop);
         }
     }
 
@@ -191,7 +191,7 @@ _isAtRest = false;
     /// Restarts the link, because the site is new, was restored, or has compacted history that is missing here. All
     /// tables are then copied again.
     /// </summary>
-    private async Task BeginAnewAsync(SiteRow site, PageHead head, CancellationToken stop)
+    private async Task RestartAsync(SiteRow site, PageHead head, CancellationToken stop)
     {
         if (!site.Copied.IsEmpty)
         {
@@ -203,7 +203,7 @@ _isAtRest = false;
             site = site with { GapTime = local.Now };
         }
 
-        State = State with { Settled = null };
+        State = State with { CaughtUpHead = null };
         _ = await local.ApplyAsync(
             site.WithId(head.Site.Id) with
             {
@@ -215,26 +215,26 @@ _isAtRest = false;
             }, default, [], stop);
     }
 
-    private async Task CopyAsync(OwnSite own, SiteRow site, List<LinkedTable> tables, long? revision, PageHead head, LinkFault? problem, CancellationToken stop)
+    private async Task CopyAsync(OwnSite self, SiteRow site, List<LinkedTable> tables, long? revision, PageHead head, LinkException? problem, CancellationToken stop)
     {
-        if (_copy is not { } copy || !copy.IsOf(site, tables) || (revision ?? copy.Revision) != copy.Revision)
+        if (_transfer is not { } copy || !copy.IsOf(site, tables) || (revision ?? copy.Revision) != copy.Revision)
         {
             await SharedLeases.RenewKeptAliveAsync(local, tables, stop);
-            _copy = copy = new TableTransfer(
+            _transfer = copy = new TableTransfer(
                 local, site.Id, revision ?? head.Revision, tables.ConvertAll(static table => table.Copy),
-                Math.Max(1, tables.Max(static table => table.Here.Definition.Sites.Length) - 1));
+                Math.Max(1, tables.Max(static table => table.Local.Definition.Sites.Length) - 1));
         }
 
         var pages = 0;
-        await copy.RunAsync(site, tables, AskForCopyAsync, stop);
-        if (copy.IsOutrun && revision is not null)
+        await copy.RunAsync(site, tables, GetCopyPageAsync, stop);
+        if (copy.IsRevisionGone && revision is not null)
         {
-            await BeginAnewAsync(Read().Site, head, stop);
+            await RestartAsync(Read().Site, head, stop);
         }
 
-        _copy = null;
+        _transfer = null;
 
-        Task<SitePage> AskForCopyAsync(string query)
+        Task<SitePage> GetCopyPageAsync(string query)
         {
             State = State with { Copying = copy.Table };
             if (++pages > 2)
@@ -243,36 +243,36 @@ _isAtRest = false;
                 Report(problem);
             }
 
-            return AskAsync(own, site, query, stop);
+            return GetPageAsync(self, site, query, stop);
         }
     }
 
     /// <summary>Applies a page.</summary>
     /// <returns>How many transactions it had.</returns>
-    private async Task<int> FollowAsync(
-        OwnSite own, SiteRow site, SitePage page, PageBody body, List<LinkedTable> followed, CancellationToken stop)
+    private async Task<int> ApplyPageAsync(
+        OwnSite self, SiteRow site, SitePage page, PageBody body, List<LinkedTable> followed, CancellationToken stop)
     {
         var head = page.Head;
-var heard = new HeardPage(local, own, followed);
+var incoming = new IncomingPage(local, self, followed);
         Invariant.Holds(head.Site.Id == site.Id, "a position counts only under the id that gave it");
-        await heard.AddAsync(page.Changes, stop);
+        await incoming.AddAsync(page.Changes, stop);
         while (!body.IsAtEnd)
         {
-            site = await heard.Parts.MakeRoomAsync(local, site, heard.Written, stop);
-            await heard.AddAsync(await body.ReadAsync(stop), stop);
+            site = await incoming.Chunks.FreeMemoryAsync(local, site, incoming.Written, stop);
+            await incoming.AddAsync(await body.ReadAsync(stop), stop);
         }
 
         // The changes of a table that is not followed are skipped, so its earlier copy is no longer valid.
-        var copied = site.Copied.Select(copy => heard.Follows(copy.Table) ? copy : copy with { Here = 0 }).ToList();
-        var hasRows = heard.Written.Count > 0;
+        var copied = site.Copied.Select(copy => incoming.Follows(copy.Table) ? copy : copy with { Here = 0 }).ToList();
+        var hasRows = incoming.Written.Count > 0;
 var moved = _cursor.Moved || head.Moved;
-        var isWorthStoring = moved || head.Confirmed - site.Confirmed >= WorthNoting;
+        var isWorthStoring = moved || head.Confirmed - site.Confirmed >= MinRevisionsToStore;
         var isDue = isWorthStoring
             && !head.Tables.IsEmpty
             && local.Time.GetElapsedTime(_cursor.Noted) >= SiteClient.Poll / 2;
-        if (hasRows || heard.IsAwaited || isDue || !copied.SequenceEqual(site.Copied))
+        if (hasRows || incoming.IsAwaited || isDue || !copied.SequenceEqual(site.Copied))
         {
-            site = await heard.Parts.ApplyFullAsync(local, site, heard.Written, stop);
+            site = await incoming.Chunks.ApplyFullAsync(local, site, incoming.Written, stop);
             site = site with
             {
                 Position = head.Next - 1,
@@ -281,60 +281,60 @@ var moved = _cursor.Moved || head.Moved;
                 Copied = [.. copied],
             };
             await (hasRows
-                ? heard.Parts.ApplyRestAsync(local, site, heard.Written, stop)
+                ? incoming.Chunks.ApplyRestAsync(local, site, incoming.Written, stop)
                 : local.ApplyAsync(site, default, [], stop));
         }
 
         _cursor = _cursor with { Next = head.Next, Moved = moved, Mark = head.Last };
-        return heard.Transactions;
+        return incoming.Transactions;
     }
 
-    private void Advance(PageHead head, List<LinkedTable> followed, string? toCopy)
+    private void UpdateState(PageHead head, List<LinkedTable> followed, string? toCopy)
     {
         var now = local.Time.GetTimestamp();
 var behind = head.Revision - head.Next + 1;
-        var whole = State.Whole;
+        var caughtUpAt = State.CaughtUpAt;
         if (State.Fault is null && toCopy is null && (behind == 0 || head.Next > _goal.Revision))
         {
             // A link that never quite catches up still has everything as of an earlier moment.
-            whole = behind == 0 ? now : Math.Max(whole, _goal.At);
+            caughtUpAt = behind == 0 ? now : Math.Max(caughtUpAt, _goal.At);
             _goal = (head.Revision, now);
         }
 
-        _isAtRest = behind == 0 && toCopy is null;
+        _isCaughtUp = behind == 0 && toCopy is null;
         State = State with
         {
             Behind = behind,
-            Whole = whole,
+            CaughtUpAt = caughtUpAt,
             Copying = toCopy,
-            RoundThere = head.Round,
-            ComparedThere = head.Compared,
-            Settled = behind == 0 ? head with { Tables = [.. followed.Select(static table => table.Told)] } : State.Settled,
+            RemoteRound = head.Round,
+            RemoteComparison = head.Compared,
+            CaughtUpHead = behind == 0 ? head with { Tables = [.. followed.Select(static table => table.Advertised)] } : State.CaughtUpHead,
         };
     }
 
     /// <summary>Requests a page of a table copy, which is short enough to be read at once.</summary>
-    private async Task<SitePage> AskAsync(OwnSite own, SiteRow site, string query, CancellationToken stop)
+    private async Task<SitePage> GetPageAsync(OwnSite self, SiteRow site, string query, CancellationToken stop)
     {
         using var body = new PageBody(int.MaxValue, local.Time);
-        return await AskAsync(own, site, query, body, stop);
+        return await GetPageAsync(self, site, query, body, stop);
     }
 
-    private async Task<SitePage> AskAsync(
-        OwnSite own, SiteRow site, string query, PageBody body, CancellationToken stop)
+    private async Task<SitePage> GetPageAsync(
+        OwnSite self, SiteRow site, string query, PageBody body, CancellationToken stop)
     {
         // The other site takes long to read a huge transaction, so every fifth attempt has a longer timeout.
-        var silence = _timeouts % 5 == 4 ? _silence * 10 : _silence;
-        var page = await client.AskAsync(own, name, site.Urls[_turn % site.Urls.Length], query, silence, body, stop);
+        var idleTimeout = _timeouts % 5 == 4 ? _idleTimeout * 10 : _idleTimeout;
+        var page = await client.GetPageAsync(self, name, site.Urls[_addressIndex % site.Urls.Length], query, idleTimeout, body, stop);
         var head = page.Head;
         if (head.Site.Name != name)
         {
-            throw new LinkFault(LinkReason.OtherSite, $"the cluster at its address is called {head.Site.Name}");
+            throw new LinkException(LinkReason.OtherSite, $"the cluster at its address is called {head.Site.Name}");
         }
 
         if (site.Id != 0 && head.Site.Lineage != site.Lineage)
         {
-            throw new LinkFault(
+            throw new LinkException(
                 LinkReason.OtherSite,
                 $"another cluster than before is called {name}. If it replaces a lost one, run 'raftctl site remove {name}' and add it again; otherwise rename it");
         }
@@ -349,28 +349,28 @@ var behind = head.Revision - head.Next + 1;
 
         State = State with
         {
-            Heard = local.Time.GetTimestamp(),
+            LastResponseAt = local.Time.GetTimestamp(),
             Version = head.Version,
             ClockOffset = _offsets.Max(),
             Confirmed = head.Confirmed,
-            Told = head.Tables,
+            AdvertisedTables = head.Tables,
             HistoryAhead = TimeSpan.FromMicroseconds(head.Time - head.Clock),
             MaxWeight = head.MaxWeight,
         };
-        return ahead <= HeardChanges.MostAhead
+        return ahead <= IncomingChanges.MaxClockLead
             ? page
-            : throw new LinkFault(LinkReason.Clock, $"its clock is {(long)ahead.TotalSeconds} s ahead of this site's, so its writes would win for as long: set the clocks");
+            : throw new LinkException(LinkReason.Clock, $"its clock is {(long)ahead.TotalSeconds} s ahead of this site's, so its writes would win for as long: set the clocks");
     }
 
     private (OwnSite Own, SiteRow Site) Read()
     {
         using var rows = local.Store.Read();
         return (
-            OwnSite.Read(rows) ?? throw new LinkFault(LinkReason.Here, "this site has no name: 'raftctl site name NAME'"),
-            SiteRow.Read(rows, name) ?? throw new LinkFault(LinkReason.Starting, "it was removed"));
+            OwnSite.Read(rows) ?? throw new LinkException(LinkReason.Here, "this site has no name: 'raftctl site name NAME'"),
+            SiteRow.Read(rows, name) ?? throw new LinkException(LinkReason.Starting, "it was removed"));
     }
 
-    private void Report(LinkFault? fault)
+    private void Report(LinkException? fault)
     {
         if (fault is not null && fault.Reason != State.Fault?.Reason)
         {

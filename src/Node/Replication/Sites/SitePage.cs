@@ -45,23 +45,23 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
         this with { Head = Head with { Digest = XxHash3.HashToUInt64(Changes.Span) }, Changes = default };
 
     /// <param name="page">The bytes.</param>
-    /// <param name="taken">The newest format that this site accepts.</param>
-    /// <exception cref="LinkFault">The page is malformed, or in a newer format.</exception>
+    /// <param name="accepted">The newest format that this site accepts.</param>
+    /// <exception cref="LinkException">The page is malformed, or in a newer format.</exception>
     /// <exception cref="JsonException">Its head can't be read.</exception>
-    public static SitePage Read(ReadOnlyMemory<byte> page, byte taken = PageFormats.Third)
+    public static SitePage Read(ReadOnlyMemory<byte> page, byte accepted = PageFormats.Third)
     {
-        if (page.Span is [var format, ..] && format > taken)
+        if (page.Span is [var format, ..] && format > accepted)
         {
-            throw new LinkFault(
+            throw new LinkException(
                 LinkReason.Version,
-                $"it sends changes in format {format}, and this site reads format {taken}: upgrade all nodes of "
+                $"it sends changes in format {format}, and this site reads format {accepted}: upgrade all nodes of "
                 + $"this site");
         }
 
         var length = page.Length < Prefix ? -1 : BinaryPrimitives.ReadInt32LittleEndian(page.Span[1..]);
         return length >= 0 && length <= page.Length - Prefix && JsonSerializer.Deserialize(page.Span.Slice(Prefix, length), SiteJson.Default.PageHead) is { } head
             ? new SitePage(head, page[(Prefix + length)..]) { Format = page.Span[0] }
-            : throw new LinkFault(LinkReason.Malformed, "its response is cut short");
+            : throw new LinkException(LinkReason.Malformed, "its response is cut short");
     }
 }
 
@@ -164,6 +164,6 @@ internal sealed record ToldTable(string Name, string Definition, long Revision, 
     /// <summary>
     /// A definition in the form that is sent to other sites. Every page needs all of them, so each is cached.
     /// </summary>
-    public static string TextOf(TableDefinition definition) => _texts.GetValue(definition, static told =>
-        Encoding.UTF8.GetString(DefinitionWriter.Stored(told with { Sharing = told.Sharing with { IsHeld = false } })));
+    public static string TextOf(TableDefinition definition) => _texts.GetValue(definition, static source =>
+        Encoding.UTF8.GetString(DefinitionWriter.Stored(source with { Sharing = source.Sharing with { IsHeld = false } })));
 }

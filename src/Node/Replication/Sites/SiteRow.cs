@@ -75,7 +75,7 @@ internal sealed record SiteRow(
     private ImmutableArray<CopiedTable> Stored { get; init; } = [];
 
     /// <summary>The key of the row with the separate list. It is no valid site name.</summary>
-    public static byte[] KeyOfCopied(string name) => Encoding.UTF8.GetBytes($"$copied/{name}");
+    public static byte[] KeyOfLeaderlessRow(string name) => Encoding.UTF8.GetBytes($"$copied/{name}");
 
     /// <summary>Reads all sites.</summary>
     /// <returns>This cluster's identity, null while it has none; and the other sites.</returns>
@@ -117,7 +117,7 @@ internal sealed record SiteRow(
         var site = this with { IsCopiedApart = true, Stored = Copied };
 var list = JsonSerializer.SerializeToUtf8Bytes(Copied, SiteJson.Default.CopiedTables);
         return (site,
-            [site.ToPut(), new Operation.Put(SystemTables.Sites, KeyOfCopied(Name), list, SystemTables.ContentType)]);
+            [site.ToPut(), new Operation.Put(SystemTables.Sites, KeyOfLeaderlessRow(Name), list, SystemTables.ContentType)]);
     }
 
     /// <summary>
@@ -133,7 +133,7 @@ var list = JsonSerializer.SerializeToUtf8Bytes(Copied, SiteJson.Default.CopiedTa
             Revision = row.Revision,
         };
         if (!site.IsCopiedApart
-            || rows.Get(SystemTables.Sites, KeyOfCopied(site.Name), rows.Position.Revision) is not { } list)
+            || rows.Get(SystemTables.Sites, KeyOfLeaderlessRow(site.Name), rows.Position.Revision) is not { } list)
         {
             return site;
         }

@@ -9,25 +9,25 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="file">The file; null for none.</param>
 internal sealed class SiteTokens(string? file)
 {
-    private static readonly char[] _between = [' ', '\t', '=', ':'];
+    private static readonly char[] _separators = [' ', '\t', '=', ':'];
 
     /// <summary>A site's token; null when there is none.</summary>
-    /// <exception cref="LinkFault">The file can't be read, or the site's line has no token.</exception>
+    /// <exception cref="LinkException">The file can't be read, or the site's line has no token.</exception>
     public string? Find(string site)
     {
         try
         {
             var line = TokenLines.Of(file is null ? "" : TextFile.Read(file))
-                .Select(static line => line.Text.Split(_between, 2))
+                .Select(static line => line.Text.Split(_separators, 2))
                 .LastOrDefault(parts => parts[0] == site);
-            var token = line?.ElementAtOrDefault(1)?.TrimStart(_between).Trim().Trim('"', '\'');
+            var token = line?.ElementAtOrDefault(1)?.TrimStart(_separators).Trim().Trim('"', '\'');
             return line is null || (token is { Length: > 0 } && !token.AsSpan().ContainsAnyExceptInRange('!', '~'))
                 ? token
-                : throw new LinkFault(LinkReason.Here, $"the line of {site} in {file} is not '{site} TOKEN'");
+                : throw new LinkException(LinkReason.Here, $"the line of {site} in {file} is not '{site} TOKEN'");
         }
         catch (Exception unread) when (unread is IOException or UnauthorizedAccessException or InvalidDataException)
         {
-            throw new LinkFault(LinkReason.Here, $"the file of --site-tokens can't be read: {unread.Message}");
+            throw new LinkException(LinkReason.Here, $"the file of --site-tokens can't be read: {unread.Message}");
         }
     }
 }

@@ -7,36 +7,36 @@ using RaftCluster.Shared;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>Validates the TLS certificates of other sites.</summary>
-/// <param name="stated">
+/// <param name="siteAuthorities">
 /// The file of their CAs, which are then the only trusted ones; null to trust the system's CAs and the cluster's own.
 /// </param>
-/// <param name="own">The file of this cluster's CAs; null for none.</param>
-internal sealed class SiteTrust(string? stated, string? own)
+/// <param name="clusterAuthorities">The file of this cluster's CAs; null for none.</param>
+internal sealed class SiteTrust(string? siteAuthorities, string? clusterAuthorities)
 {
     private static readonly Oid _serverAuthentication = new("1.3.6.1.5.5.7.3.1");
 
     /// <summary>Validates a certificate. The files are read for each connection, so they may change.</summary>
-    /// <exception cref="LinkFault">It is not accepted. Returning false would hide the cause.</exception>
-    public bool Accept(object connection, X509Certificate? shown, X509Chain? sent, SslPolicyErrors errors) =>
-        Doubt(((SslStream)connection).TargetHostName, shown as X509Certificate2, sent, errors) is { } doubt ? throw new LinkFault(LinkReason.Tls, doubt) : shown is not null;
+    /// <exception cref="LinkException">It is not accepted. Returning false would hide the cause.</exception>
+    public bool Accept(object connection, X509Certificate? certificate, X509Chain? sent, SslPolicyErrors errors) =>
+        FindProblem(((SslStream)connection).TargetHostName, certificate as X509Certificate2, sent, errors) is { } problem ? throw new LinkException(LinkReason.Tls, problem) : certificate is not null;
 
-    private string? Doubt(string host, X509Certificate2? shown, X509Chain? sent, SslPolicyErrors errors)
+    private string? FindProblem(string host, X509Certificate2? certificate, X509Chain? sent, SslPolicyErrors errors)
     {
-        if (shown is null || errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch))
+        if (certificate is null || errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch))
         {
-            return shown is null ? "it shows no certificate" : $"its certificate names {string.Join(", ", NodeCertificates.NamesOf(shown))}, and not {host}";
+            return certificate is null ? "it shows no certificate" : $"its certificate names {string.Join(", ", NodeCertificates.NamesOf(certificate))}, and not {host}";
         }
 
-        if (stated is null && errors == SslPolicyErrors.None)
+        if (siteAuthorities is null && errors == SslPolicyErrors.None)
         {
             return null;
         }
 
         try
         {
-            var authorities = (stated ?? own) is { } file ? CertificateSet.Certificates(file, PemFile.Read(TextFile.ReadBytes(file))) : [];
-            return CertificateSet.StatusOf(shown, authorities, [.. sent?.ChainPolicy.ExtraStore ?? []], _serverAuthentication) is [var first, ..]
-                ? $"its certificate, issued by {shown.Issuer}, is not trusted ({first.StatusInformation.Trim()}): --site-ca names the file with the CAs of other sites"
+            var authorities = (siteAuthorities ?? clusterAuthorities) is { } file ? CertificateSet.Certificates(file, PemFile.Read(TextFile.ReadBytes(file))) : [];
+            return CertificateSet.StatusOf(certificate, authorities, [.. sent?.ChainPolicy.ExtraStore ?? []], _serverAuthentication) is [var first, ..]
+                ? $"its certificate, issued by {certificate.Issuer}, is not trusted ({first.StatusInformation.Trim()}): --site-ca names the file with the CAs of other sites"
                 : null;
         }
         catch (Exception unread) when (unread is IOException or UnauthorizedAccessException or InvalidDataException)

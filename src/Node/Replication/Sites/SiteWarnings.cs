@@ -23,7 +23,7 @@ internal sealed partial class SiteWarnings(
 {
     private const string OldVersion = "old-version";
     private const string HistoryAhead = "history-ahead";
-    private const string SetBack = "set-back";
+    private const string RolledBack = "set-back";
     private const string Gap = "gap";
 
     private HashSet<(string Kind, string Site)> _logged = [];
@@ -34,30 +34,30 @@ internal sealed partial class SiteWarnings(
     /// <summary>Finds all risks.</summary>
     public List<SiteWarning> Find(IRowReader rows)
     {
-        var (own, others) = SiteRow.ReadAll(rows);
+        var (self, others) = SiteRow.ReadAll(rows);
         var sharing = others.Where(static site => !site.Copied.IsEmpty).ToList();
         var found = new List<SiteWarning>();
-        if (own is null || others.IsEmpty)
+        if (self is null || others.IsEmpty)
         {
             return found;
         }
 
-        if (ShowRecent(own.SetBackTime) is { } noticed)
+        if (FormatIfRecent(self.SetBackTime) is { } noticed)
         {
-            found.Add(OfSetBack(own.Name, noticed));
+            found.Add(OfRollback(self.Name, noticed));
         }
 
         foreach (var site in others)
         {
-            if (ShowRecent(site.GapTime) is { } time)
+            if (FormatIfRecent(site.GapTime) is { } time)
             {
-                found.Add(OfGap(own.Name, site.Name, time));
+                found.Add(OfGap(self.Name, site.Name, time));
             }
         }
 
         if (sharing.Count > 0)
         {
-            found.AddRange(OfSite(own.Name, own.Format, TimeSpan.FromMicroseconds(rows.Position.Time - local.Now)));
+            found.AddRange(OfSite(self.Name, self.Format, TimeSpan.FromMicroseconds(rows.Position.Time - local.Now)));
         }
 
         foreach (var site in sharing)
@@ -92,7 +92,7 @@ internal sealed partial class SiteWarnings(
                 + "rolled back, restored or shares a table again. Upgrade it, and run 'raftctl upgrade finish' there");
         }
 
-        if (historyAhead > HeardChanges.MostAhead)
+        if (historyAhead > IncomingChanges.MaxClockLead)
         {
             yield return new SiteWarning(
                 HistoryAhead,
@@ -102,23 +102,23 @@ internal sealed partial class SiteWarnings(
         }
     }
 
-    private static SiteWarning OfSetBack(string own, string time) => new(
-        SetBack,
-        own,
-        $"the site {own} was rolled back, and noticed that at {time}. Its writes that had reached no other site are lost. "
+    private static SiteWarning OfRollback(string self, string time) => new(
+        RolledBack,
+        self,
+        $"the site {self} was rolled back, and noticed that at {time}. Its writes that had reached no other site are lost. "
         + "If its processes were rolled back too, or it is below state version 6, its new writes may have replaced lost "
         + "ones without a conflict: the other sites' history has the earlier values. To dismiss this, run "
-        + $"'raftctl site name {own}'");
+        + $"'raftctl site name {self}'");
 
-    private static SiteWarning OfGap(string own, string site, string time) => new(
+    private static SiteWarning OfGap(string self, string site, string time) => new(
         Gap,
         site,
         $"the site {site} had dropped changes that were missing here at {time}. If a row with a ttl was changed and "
         + "expired there while this site kept it alive, that change is lost, and the row may be gone. To dismiss "
-        + $"this, run 'raftctl site name {own}'");
+        + $"this, run 'raftctl site name {self}'");
 
     /// <summary>The time of an event as text; null for none, or when it is long past.</summary>
-    private string? ShowRecent(long? time) => time is { } at && TimeSpan.FromMicroseconds(local.Now - at) < period
+    private string? FormatIfRecent(long? time) => time is { } at && TimeSpan.FromMicroseconds(local.Now - at) < period
         ? UnixTime.FromMicroseconds(at).ToString("u", CultureInfo.InvariantCulture)
         : null;
 

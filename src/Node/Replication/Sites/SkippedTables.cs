@@ -9,30 +9,30 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </param>
 internal sealed record SkippedTables(int Count, ImmutableArray<SkippedTable> First)
 {
-    private const int MostNamed = 10;
+    private const int MaxNamed = 10;
 
     /// <summary>Finds them; null when there is none.</summary>
     /// <param name="local">This cluster.</param>
-    /// <param name="own">This site.</param>
+    /// <param name="self">This site.</param>
     /// <param name="head">The other site's latest head.</param>
     /// <param name="compared">The tables that were compared.</param>
-    public static SkippedTables? Find(LocalSite local, OwnSite own, PageHead head, List<LinkedTable> compared)
+    public static SkippedTables? Find(LocalSite local, OwnSite self, PageHead head, List<LinkedTable> compared)
     {
         using var rows = local.Store.Read();
-        var here = SharedChanges.Tables(rows, local.Definitions)
+        var here = SitePageBuilder.SharedTables(rows, local.Definitions)
             .Where(table => table.Definition.Sites.Contains(head.Site.Name))
             .Select(static table => table.Name).ToHashSet(StringComparer.Ordinal);
         var there = head.Tables.Select(static table => table.Name).ToHashSet(StringComparer.Ordinal);
-        var names = here.Union(there).Except(compared.Select(static table => table.Here.Name))
+        var names = here.Union(there).Except(compared.Select(static table => table.Local.Name))
             .Order(StringComparer.Ordinal).ToList();
         return names.Count == 0
             ? null
-            : new(names.Count, [.. names.Take(MostNamed).Select(name => new SkippedTable(name, Why(name)))]);
+            : new(names.Count, [.. names.Take(MaxNamed).Select(name => new SkippedTable(name, Why(name)))]);
 
         string Why(string table) => (here.Contains(table), there.Contains(table)) switch
         {
             (true, true) => "the sites do not agree on its definition",
-            (true, false) => $"only {own.Name} shares it",
+            (true, false) => $"only {self.Name} shares it",
             _ => $"only {head.Site.Name} shares it",
         };
     }

@@ -43,7 +43,7 @@ internal sealed class SpareOrigin(LocalSite local)
     }
 
     /// <summary>Switches to a spare origin if this node is the first leader since the cluster started.</summary>
-    public async Task TakeAsync(CancellationToken stop)
+    public async Task AcquireAsync(CancellationToken stop)
     {
         if (Decided.IsCompleted)
         {
@@ -54,9 +54,9 @@ internal sealed class SpareOrigin(LocalSite local)
         {
             // The rows on disk may be from before the links were added.
             await local.Consensus.WaitForAppliedAsync(local.Consensus.Status.CommitIndex, stop);
-            if (FindTaking() is { } taking)
+            if (FindAcquisition() is { } acquisition)
             {
-                await local.WriteOriginAsync(taking, stop);
+                await local.WriteOriginAsync(acquisition, stop);
             }
         }
 
@@ -64,30 +64,30 @@ internal sealed class SpareOrigin(LocalSite local)
     }
 
     /// <summary>Returns to the usual origin once no other site has a write that this one has lost.</summary>
-    /// <param name="settled">The last head from a site up to which all its changes have arrived; null for none.</param>
+    /// <param name="caughtUpHead">The last head from a site up to which all its changes have arrived; null for none.</param>
     /// <param name="stop">Cancels the wait.</param>
-    public async Task ReleaseAsync(Func<string, PageHead?> settled, CancellationToken stop)
+    public async Task ReleaseAsync(Func<string, PageHead?> caughtUpHead, CancellationToken stop)
     {
         Transaction release;
         using (var rows = local.Store.Read())
         {
-            if (OwnSite.Read(rows) is not { Origin: not null } own
-                || SiteRow.ReadAll(rows).Others.Any(site => settled(site.Name) is null))
+            if (OwnSite.Read(rows) is not { Origin: not null } self
+                || SiteRow.ReadAll(rows).Others.Any(site => caughtUpHead(site.Name) is null))
             {
                 return;
             }
 
-            release = (own with { Origin = null }).ToReplace(rows);
+            release = (self with { Origin = null }).ToReplace(rows);
         }
 
         await local.WriteOriginAsync(release, stop);
     }
 
-    private Transaction? FindTaking()
+    private Transaction? FindAcquisition()
     {
         using var rows = local.Store.Read();
-        var (own, others) = SiteRow.ReadAll(rows);
-        if (own is null || others.IsEmpty || HasClusterContinued(rows))
+        var (self, others) = SiteRow.ReadAll(rows);
+        if (self is null || others.IsEmpty || HasClusterContinued(rows))
         {
             return null;
         }
@@ -95,11 +95,11 @@ internal sealed class SpareOrigin(LocalSite local)
         ulong spare;
         do
         {
-            spare = own.Id ^ (uint)RandomNumbers.Next(1, MaximumSpares + 1);
+            spare = self.Id ^ (uint)RandomNumbers.Next(1, MaximumSpares + 1);
         }
-        while (spare == own.Origin);
-        Invariant.Holds(spare != own.Id && spare >> 32 == own.Id >> 32, "a spare origin is another one of this site");
-        return (own with { Origin = spare }).ToReplace(rows);
+        while (spare == self.Origin);
+        Invariant.Holds(spare != self.Id && spare >> 32 == self.Id >> 32, "a spare origin is another one of this site");
+        return (self with { Origin = spare }).ToReplace(rows);
     }
 
     /// <summary>Whether another leader has written since this node started, and so has already decided.</summary>

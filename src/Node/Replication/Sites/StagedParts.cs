@@ -13,7 +13,7 @@ namespace RaftCluster.Node.Replication.Sites;
 internal readonly record struct StagedParts(int Count, long Weight)
 {
     /// <summary>The maximum bytes of changes in one entry.</summary>
-    public const int Longest = 4 << 20;
+    public const int MaxChunkBytes = 4 << 20;
 
     /// <summary>The prefix of the keys of a site's chunks.</summary>
     public static byte[] PrefixOf(string site) => Encoding.UTF8.GetBytes($"{site}/");
@@ -29,12 +29,12 @@ internal readonly record struct StagedParts(int Count, long Weight)
     /// <summary>
     /// Stages the next chunk. It also rewrites the site's row unchanged, so that the chunks of two attempts can't mix.
     /// </summary>
-    public Transaction ToNext(SiteRow site, ReadOnlyMemory<byte> part)
+    public Transaction ToNext(SiteRow site, ReadOnlyMemory<byte> chunk)
     {
         byte[] key = [.. PrefixOf(site.Name), (byte)(Count >> 7), (byte)(Count & 127)];
         ImmutableArray<Operation> stage =
         [
-            new Operation.Put(SystemTables.Staged, key, part, null),
+            new Operation.Put(SystemTables.Staged, key, chunk, null),
             new Operation.Rewrite(SystemTables.Sites, Encoding.UTF8.GetBytes(site.Name), null, null),
         ];
         return new Transaction([], [site.Unchanged()], Count == 0 ? stage.Insert(0, Drop(site.Name)) : stage, []);

@@ -13,17 +13,17 @@ namespace RaftCluster.Node.Replication.Sites;
 internal sealed class TableAdmission(LocalSite local)
 {
     /// <summary>Why the local table may not join the other one now; null if it may.</summary>
-    /// <param name="meeting">The two tables.</param>
-    /// <param name="own">This site's name.</param>
-    public string? Refuse(TableMeeting meeting, string own)
+    /// <param name="pair">The two tables.</param>
+    /// <param name="self">This site's name.</param>
+    public string? Reject(TableMeeting pair, string self)
     {
-        if (!meeting.Here.IsNew || meeting.Here.IsSameTable(meeting.There))
+        if (!pair.Here.IsNew || pair.Here.IsSameTable(pair.There))
         {
             return null;
         }
 
-        var isCopiedThere = meeting.Told.Follows != 0 && meeting.Told.Follows == meeting.Here.Base;
-        return isCopiedThere ? null : RefuseOldRows(meeting, own) ?? RefuseDropped(meeting, own);
+        var isCopiedThere = pair.Advertised.Follows != 0 && pair.Advertised.Follows == pair.Here.Base;
+        return isCopiedThere ? null : RejectOldRows(pair, self) ?? RejectDropped(pair, self);
     }
 
     private static bool IsOfSite(ulong origin, string site) =>
@@ -33,26 +33,26 @@ internal sealed class TableAdmission(LocalSite local)
     /// An unshared table has no tombstones and no stamps. So its rows can't be told from those that were deleted since,
     /// nor its sums from those that the others have already counted.
     /// </summary>
-    private string? RefuseOldRows(TableMeeting meeting, string own)
+    private string? RejectOldRows(TableMeeting pair, string self)
     {
         // A site without the table only copies the other one.
-        if (meeting.Mine is not { Sites.IsEmpty: false } mine)
+        if (pair.Mine is not { Sites.IsEmpty: false } mine)
         {
             return null;
         }
 
-        var here = meeting.Here;
-        var there = meeting.There;
+        var here = pair.Here;
+        var there = pair.There;
         var hasSums = MergeDefinition.HasSums(mine);
-        if (HasOldRows(here, own, there) && (hasSums || !here.MayJoin))
+        if (HasOldRows(here, self, there) && (hasSums || !here.MayJoin))
         {
-            return ShareAdvice.OfOldRows(meeting.Told.Name, hasSums);
+            return ShareAdvice.OfOldRows(pair.Advertised.Name, hasSums);
         }
 
         // Of two new tables, the one with old rows chooses. A site under the first rules can't record that its table is
         // a mere copy.
-        return there.IsNew && !here.MayJoin && HasOldRows(there, meeting.Teller, here) && local.Rules is not null
-            ? ShareAdvice.OfNewcomer(meeting.Told.Name, meeting.Teller)
+        return there.IsNew && !here.MayJoin && HasOldRows(there, pair.RemoteSite, here) && local.Rules is not null
+            ? ShareAdvice.OfNewcomer(pair.Advertised.Name, pair.RemoteSite)
             : null;
     }
 
@@ -62,25 +62,25 @@ internal sealed class TableAdmission(LocalSite local)
     private static bool HasOldRows(TableLineage table, string site, TableLineage other)
     {
         var knownToOther = other.Merged.Concat(other.Left.Select(static left => left.Base));
-        return SiteIds.BeganWithRows(table.Base)
+        return SiteIds.StartedWithRows(table.Base)
             && (!table.Left.IsEmpty || knownToOther.Any(origin => IsOfSite(origin, site)));
     }
 
     /// <summary>A site that knows neither of two tables can't tell which one was dropped.</summary>
-    private string? RefuseDropped(TableMeeting meeting, string own)
+    private string? RejectDropped(TableMeeting pair, string self)
     {
-        var table = meeting.Told.Name;
-        var replacesLostSite = meeting.Here.Left.IsEmpty && meeting.There.Merged.Any(origin => IsOfSite(origin, own));
-        foreach (var site in meeting.Theirs.Sites.Where(site => site != own && site != meeting.Teller))
+        var table = pair.Advertised.Name;
+        var replacesLostSite = pair.Here.Left.IsEmpty && pair.There.Merged.Any(origin => IsOfSite(origin, self));
+        foreach (var site in pair.Theirs.Sites.Where(site => site != self && site != pair.RemoteSite))
         {
-            if (local.ToldBy(site) is not { } tables)
+            if (local.AdvertisedBy(site) is not { } tables)
             {
-                if (replacesLostSite && !meeting.Here.MayJoin)
+                if (replacesLostSite && !pair.Here.MayJoin)
                 {
                     return ShareAdvice.OfUnheardSite(table, site);
                 }
             }
-            else if (tables.FirstOrDefault(told => told.Name == table) is { } other && IsRival(meeting, other))
+            else if (tables.FirstOrDefault(advertised => advertised.Name == table) is { } other && IsRival(pair, other))
             {
                 return ShareAdvice.OfTwoTables(table, site);
             }
@@ -89,27 +89,27 @@ internal sealed class TableAdmission(LocalSite local)
         return null;
     }
 
-    private static bool IsRival(TableMeeting meeting, ToldTable told)
+    private static bool IsRival(TableMeeting pair, ToldTable advertised)
     {
-        var sharing = StoredDefinition.Read(Encoding.UTF8.GetBytes(told.Definition)).Sharing;
-        var other = TableLineage.Of(told.Lineage, sharing);
-        if (other.IsSameTable(meeting.There) || meeting.Here.HasLeft(other, told.Follows))
+        var sharing = StoredDefinition.Read(Encoding.UTF8.GetBytes(advertised.Definition)).Sharing;
+        var other = TableLineage.Of(advertised.Lineage, sharing);
+        if (other.IsSameTable(pair.There) || pair.Here.HasLeft(other, advertised.Follows))
         {
             return false;
         }
 
         // Two new tables that are both about to join must not wait for each other.
-        return !other.IsNew || (meeting.Mine is null && other.WasPartOf(meeting.There));
+        return !other.IsNew || (pair.Mine is null && other.WasPartOf(pair.There));
     }
 }
 
 /// <summary>A local table, and the table of the same name that another site shares.</summary>
-/// <param name="Teller">The other site.</param>
-/// <param name="Told">What it advertises about its table.</param>
+/// <param name="RemoteSite">The other site.</param>
+/// <param name="Advertised">What it advertises about its table.</param>
 /// <param name="Mine">The definition here; null for none.</param>
 /// <param name="Theirs">The definition there.</param>
 /// <param name="Here">The lineage here.</param>
 /// <param name="There">The lineage there.</param>
 internal sealed record TableMeeting(
-    string Teller, ToldTable Told, TableDefinition? Mine, TableDefinition Theirs,
+    string RemoteSite, ToldTable Advertised, TableDefinition? Mine, TableDefinition Theirs,
     TableLineage Here, TableLineage There);

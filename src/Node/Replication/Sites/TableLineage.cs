@@ -26,7 +26,7 @@ internal sealed record TableLineage(
     ulong Base, long Edition, ImmutableArray<ulong> Merged, ImmutableArray<OtherSharing> Left)
 {
     /// <summary>Keeps the row short, whatever another site sends. One base origin in common is enough.</summary>
-    private const int MostKept = 1000;
+    private const int MaxOrigins = 1000;
 
     /// <summary>The owner removes a site in one edition, and adds it again in another.</summary>
     private const int EditionsToReturn = 2;
@@ -64,14 +64,14 @@ internal sealed record TableLineage(
     /// <exception cref="JsonException">The text is no such row.</exception>
     public static TableLineage Of(string? text, TableSharing sharing)
     {
-        var noted = text is null ? null : JsonSerializer.Deserialize(text, SiteJson.Default.TableLineage);
-        if (noted?.Base == sharing.Base)
+        var stored = text is null ? null : JsonSerializer.Deserialize(text, SiteJson.Default.TableLineage);
+        if (stored?.Base == sharing.Base)
         {
-            return noted with { Edition = sharing.Edition };
+            return stored with { Edition = sharing.Edition };
         }
 
-        var left = noted?.Left.Concat(noted.Merged.Select(one => new OtherSharing(one, noted.Edition))) ?? [];
-        return new TableLineage(sharing.Base, sharing.Edition, [], [.. left.TakeLast(MostKept)]);
+        var left = stored?.Left.Concat(stored.Merged.Select(one => new OtherSharing(one, stored.Edition))) ?? [];
+        return new TableLineage(sharing.Base, sharing.Edition, [], [.. left.TakeLast(MaxOrigins)]);
     }
 
     /// <summary>Whether both refer to the same table.</summary>
@@ -87,9 +87,9 @@ internal sealed record TableLineage(
     public bool HasLeft(TableLineage other, ulong follows)
     {
         var members = other.Members().ToHashSet();
-var hasNotHeard = follows != 0 && follows != Base;
+var followsEarlierSharing = follows != 0 && follows != Base;
         return Left.Any(
-            left => members.Contains(left.Base) && (hasNotHeard || other.Edition < left.Edition + EditionsToReturn));
+            left => members.Contains(left.Base) && (followsEarlierSharing || other.Edition < left.Edition + EditionsToReturn));
     }
 
     /// <summary>Whether the other has a new sharing of a site whose earlier one has merged here.</summary>
@@ -98,7 +98,7 @@ var hasNotHeard = follows != 0 && follows != Base;
 
     /// <summary>The lineage after merging with the other's table.</summary>
     public TableLineage With(TableLineage other) =>
-        this with { Merged = [.. Members().Union(other.Members()).Take(MostKept)], MayJoin = false };
+        this with { Merged = [.. Members().Union(other.Members()).Take(MaxOrigins)], MayJoin = false };
 
     /// <summary>The text of its row.</summary>
     public string ToText() => JsonSerializer.Serialize(this, SiteJson.Default.TableLineage);

@@ -46,13 +46,13 @@ var without = head.Without ?? [];
     /// <param name="site">The responding site.</param>
     /// <param name="known">The list whose id was sent in the request; null for none.</param>
     /// <param name="head">The head as it was received.</param>
-    /// <exception cref="LinkFault">The head is a delta, but no list is cached.</exception>
+    /// <exception cref="LinkException">The head is a delta, but no list is cached.</exception>
     public PageHead Complete(string site, TableList? known, PageHead head)
     {
         if (head.Gone is { } gone)
         {
             var before = known
-                ?? throw new LinkFault(LinkReason.Malformed, "it sends changes of a list of tables that it never sent");
+                ?? throw new LinkException(LinkReason.Malformed, "it sends changes of a list of tables that it never sent");
             var replaced = gone.Concat(head.Tables.Select(static table => table.Name)).ToHashSet(
                 StringComparer.Ordinal);
             var tables = before.Tables.Where(table => !replaced.Contains(table.Name)).Concat(head.Tables);

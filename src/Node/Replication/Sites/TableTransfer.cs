@@ -22,25 +22,25 @@ internal sealed class TableTransfer(
     /// <summary>
     /// Differences beyond this size are applied in chunks, because one large revision delays all writes of the cluster.
     /// </summary>
-    private const int MostGathered = 32 << 20;
+    private const int MaxBufferedBytes = 32 << 20;
 
-    private readonly ChangeParts _gathered =
-        new(Math.Min(MostGathered, local.Transfers.Maximum / links));
+    private readonly ChangeChunks _buffered =
+        new(Math.Min(MaxBufferedBytes, local.Transfers.Maximum / links));
 
     private readonly List<SiteChange> _forgotten = [];
     private HistoryMark? _mark;
-    private bool? _isFirst;
-    private int _table;
+    private bool? _wereTablesEmpty;
+    private int _tableIndex;
     private byte[] _after = [];
 
     /// <summary>The revision of the other site at which the tables are read.</summary>
     public long Revision => revision;
 
     /// <summary>The table that is being copied.</summary>
-    public string Table => copies[Math.Min(_table, copies.Count - 1)].Table;
+    public string Table => copies[Math.Min(_tableIndex, copies.Count - 1)].Table;
 
     /// <summary>Whether the other site compacted that revision before the copy was complete.</summary>
-    public bool IsOutrun { get; private set; }
+    public bool IsRevisionGone { get; private set; }
 
     /// <summary>The query string for the page of a table after a position.</summary>
     public static string QueryOf(string table, long revision, byte[] after) => string.Create(
@@ -56,43 +56,43 @@ internal sealed class TableTransfer(
     /// </summary>
     /// <param name="site">The site's row.</param>
     /// <param name="tables">The tables as they are defined now.</param>
-    /// <param name="ask">Requests a page from the site.</param>
+    /// <param name="fetch">Requests a page from the site.</param>
     /// <param name="stop">Cancels the copy.</param>
-    public async Task RunAsync(SiteRow site, IReadOnlyList<LinkedTable> tables, Func<string, Task<SitePage>> ask, CancellationToken stop)
+    public async Task RunAsync(SiteRow site, IReadOnlyList<LinkedTable> tables, Func<string, Task<SitePage>> fetch, CancellationToken stop)
     {
-        var here = tables.Select(static table => table.Here).ToList();
+        var here = tables.Select(static table => table.Local).ToList();
         using (var rows = local.Store.Read())
         {
-            _isFirst ??= here.TrueForAll(table => rows.SizeOf(table.Name).Rows == 0);
+            _wereTablesEmpty ??= here.TrueForAll(table => rows.SizeOf(table.Name).Rows == 0);
         }
 
         // The copy must make progress whatever clients do, so it takes its memory without waiting.
         using var memory = local.Transfers.Open();
-        while (_table < copies.Count)
+        while (_tableIndex < copies.Count)
         {
             // Fetch the next page while the previous one is applied.
-            var asked = ask(QueryOf(Table, revision, _after));
-            await Task.WhenAll(asked, ApplyAsync());
-            var page = await asked;
+            var fetching = fetch(QueryOf(Table, revision, _after));
+            await Task.WhenAll(fetching, ApplyAsync());
+            var page = await fetching;
             if (page.Head.Next == 0 || page.Head.Site.Id != source)
             {
-                IsOutrun = true;
+                IsRevisionGone = true;
                 return;
             }
 
-            if (_after.Length == 0 && HeardChanges.ForgottenOf(local, here[_table], page.Head) is { } forgotten)
+            if (_after.Length == 0 && IncomingChanges.ForgottenOf(local, here[_tableIndex], page.Head) is { } forgotten)
             {
                 _forgotten.Add(forgotten);
             }
 
-            Gather(page, tables[_table]);
-            memory.Resize(_gathered.Bytes);
+            Buffer(page, tables[_tableIndex]);
+            memory.Resize(_buffered.Bytes);
             _mark = page.Head.Last;
-            (_table, _after) = page.Head.After is { } after ? (_table, after) : (_table + 1, []);
+            (_tableIndex, _after) = page.Head.After is { } after ? (_tableIndex, after) : (_tableIndex + 1, []);
         }
 
         await ApplyAsync();
-        _forgotten.ForEach(_gathered.Add);
+        _forgotten.ForEach(_buffered.Add);
         _forgotten.Clear();
         site = site with
         {
@@ -101,28 +101,28 @@ internal sealed class TableTransfer(
             Copied = [.. site.Copied.Where(old => copies.All(copy => copy.Table != old.Table)), .. copies],
             Compared = site.Compared ?? new ComparedRows(0, local.Now),
         };
-        await _gathered.ApplyRestAsync(local, site, here, stop);
+        await _buffered.ApplyRestAsync(local, site, here, stop);
 
-        async Task ApplyAsync() => site = await _gathered.ApplyFullAsync(local, site, here, stop);
+        async Task ApplyAsync() => site = await _buffered.ApplyFullAsync(local, site, here, stop);
     }
 
-    private void Gather(SitePage page, LinkedTable table)
+    private void Buffer(SitePage page, LinkedTable table)
     {
         using var rows = local.Store.Read();
         var now = local.Now;
-        foreach (var change in HeardChanges.ListOf(page.Changes))
+        foreach (var change in IncomingChanges.ListOf(page.Changes))
         {
-            var record = HeardChanges.CheckCopied(change, table.Here, now, rows);
-            if (_isFirst == true || HeardChanges.IsNew(rows, table.Here, change.Kind, record))
+            var record = IncomingChanges.CheckLeaderless(change, table.Local, now, rows);
+            if (_wereTablesEmpty == true || IncomingChanges.IsNew(rows, table.Local, change.Kind, record))
             {
-                _gathered.Add(rows, change, record);
-                _gathered.MayCut();
+                _buffered.Add(rows, change, record);
+                _buffered.EndChunkIfFull();
             }
         }
 
-        if (_isFirst == true && (page.Head.After is not null || _table + 1 < copies.Count))
+        if (_wereTablesEmpty == true && (page.Head.After is not null || _tableIndex + 1 < copies.Count))
         {
-            _gathered.Cut();
+            _buffered.EndChunk();
         }
     }
 }

@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Tools.LogTool;
 /// <summary>Formats a command entry for a log dump, as text or as JSON.</summary>
 internal static class EntryText
 {
-    private const int MostShown = 3;
+    private const int MaxTransactionsDisplayed = 3;
 
     /// <summary>Describes an entry in a few words.</summary>
     /// <exception cref="InvariantException">The entry is malformed.</exception>
@@ -20,16 +20,16 @@ internal static class EntryText
         var count = 0;
         while (reader.Next(out var transaction))
         {
-            if (++count <= MostShown)
+            if (++count <= MaxTransactionsDisplayed)
             {
                 text.Append(count == 1 ? "" : "; ");
                 Append(text, transaction);
             }
         }
 
-        return count <= MostShown
+        return count <= MaxTransactionsDisplayed
             ? text.ToString()
-            : text.Append(CultureInfo.InvariantCulture, $"; and {count - MostShown} more").ToString();
+            : text.Append(CultureInfo.InvariantCulture, $"; and {count - MaxTransactionsDisplayed} more").ToString();
     }
 
     /// <summary>Writes everything but the row values into an open JSON object.</summary>
@@ -62,9 +62,9 @@ internal static class EntryText
 
         if (transaction.Clearing is { } clearing)
         {
-            var start = BytesText.Show(clearing.Range.Start.Span);
-var end = BytesText.Show(clearing.Range.End.Span);
-            text.Append(CultureInfo.InvariantCulture, $"clear {BytesText.Show(clearing.Table)} [{start}, {end}) with ");
+            var start = BytesText.Format(clearing.Range.Start.Span);
+var end = BytesText.Format(clearing.Range.End.Span);
+            text.Append(CultureInfo.InvariantCulture, $"clear {BytesText.Format(clearing.Table)} [{start}, {end}) with ");
             TransactionText.Append(text, clearing.First);
             return;
         }
@@ -75,17 +75,17 @@ var end = BytesText.Show(clearing.Range.End.Span);
             return;
         }
 
-        text.Append(Name(transaction.Kind)).Append(' ').Append(BytesText.Show(transaction.Table)).Append(' ');
+        text.Append(Name(transaction.Kind)).Append(' ').Append(BytesText.Format(transaction.Table)).Append(' ');
         switch (transaction.Kind)
         {
             case CommandKind.DeleteRange:
-                text.Append('[').Append(BytesText.Show(transaction.Start)).Append(", ").Append(BytesText.Show(transaction.End)).Append(')');
+                text.Append('[').Append(BytesText.Format(transaction.Start)).Append(", ").Append(BytesText.Format(transaction.End)).Append(')');
                 break;
             case CommandKind.Put:
-                text.Append(BytesText.Show(transaction.Key)).Append(CultureInfo.InvariantCulture, $" ({transaction.Value.Length} bytes)");
+                text.Append(BytesText.Format(transaction.Key)).Append(CultureInfo.InvariantCulture, $" ({transaction.Value.Length} bytes)");
                 break;
             default:
-                text.Append(BytesText.Show(transaction.Key));
+                text.Append(BytesText.Format(transaction.Key));
                 break;
         }
 
@@ -164,26 +164,26 @@ var end = BytesText.Show(clearing.Range.End.Span);
 
     private static void Append(StringBuilder text, TransactionFrame frame)
     {
-        if (frame.Key is { } terms)
+        if (frame.Key is { } idempotency)
         {
-            text.Append("key ").Append(BytesText.Show(terms.Key)).Append(' ');
+            text.Append("key ").Append(BytesText.Format(idempotency.Key)).Append(' ');
         }
 
         foreach (var (name, number) in frame.Fences)
         {
-            text.Append(CultureInfo.InvariantCulture, $"fence {BytesText.Show(name)};{number} ");
+            text.Append(CultureInfo.InvariantCulture, $"fence {BytesText.Format(name)};{number} ");
         }
     }
 
     private static void Write(Utf8JsonWriter json, TransactionFrame frame)
     {
-        if (frame.Key is { } terms)
+        if (frame.Key is { } idempotency)
         {
             json.WriteStartObject("idempotency");
-            json.WriteString("key", terms.Key);
-            json.WriteString("requestHash", terms.RequestHash.ToString());
-            json.WriteNumber("keepForMs", terms.KeepForMs);
-            json.WriteNumber("keepAtMost", terms.KeepAtMost);
+            json.WriteString("key", idempotency.Key);
+            json.WriteString("requestHash", idempotency.RequestHash.ToString());
+            json.WriteNumber("keepForMs", idempotency.KeepForMs);
+            json.WriteNumber("keepAtMost", idempotency.KeepAtMost);
             json.WriteEndObject();
         }
 

@@ -6,5 +6,5 @@ internal interface IDump
     /// <summary>Prints a step.</summary>
     /// <param name="step">The step.</param>
     /// <param name="malformed">What is wrong with a command entry that can't be decoded; null when nothing is.</param>
-    void Show(LogStep step, string? malformed);
+    void Print(LogStep step, string? malformed);
 }

@@ -22,7 +22,7 @@ _json = new Utf8JsonWriter(output, new JsonWriterOptions { Encoder = JavaScriptE
 }
 
     /// <inheritdoc/>
-    public void Show(LogStep step, string? malformed)
+    public void Print(LogStep step, string? malformed)
     {
         _json.WriteStartObject();
         _json.WriteString("record", step.Finding switch
@@ -49,7 +49,7 @@ _json = new Utf8JsonWriter(output, new JsonWriterOptions { Encoder = JavaScriptE
             case LogFinding.SegmentBegins begins:
                 _json.WriteNumber("sequence", begins.Sequence);
                 _json.WriteNumber("baseIndex", begins.BaseIndex);
-                _json.WriteBoolean("beginsAnew", begins.BeginsAnew);
+                _json.WriteBoolean("beginsAnew", begins.IsReset);
                 _json.WriteNumber("baseTerm", begins.BaseTerm);
                 break;
             case LogFinding.Written written:

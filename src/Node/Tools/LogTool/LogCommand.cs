@@ -9,7 +9,7 @@ internal static class LogCommand
     private const int BufferBytes = 1 << 16;
 
     /// <summary>The number of records between checks whether the output has been closed.</summary>
-    private const int BetweenLooks = 256;
+    private const int RecordsPerClosedCheck = 256;
 
     /// <summary>Runs the command.</summary>
     /// <param name="words">The arguments after <c>log</c>.</param>
@@ -20,26 +20,26 @@ internal static class LogCommand
     public static int Run(ReadOnlySpan<string> words, Stream output, TextWriter error, Func<bool> isClosed)
     {
         using var buffered = new BufferedStream(output, BufferBytes);
-        if (LogRequest.Read(words, out var fault) is not { } request)
+        if (LogRequest.Read(words, out var problem) is not { } request)
         {
-            if (fault is null)
+            if (problem is null)
             {
                 using var help = Text(buffered);
                 help.WriteLine(LogRequest.Help);
                 return ExitCode.Ok;
             }
 
-            error.WriteLine($"raftcluster-node: {fault}; see 'raftcluster-node log --help'");
+            error.WriteLine($"raftcluster-node: {problem}; see 'raftcluster-node log --help'");
             return ExitCode.Usage;
         }
 
-        if (LogLocation.Find(request.Folder, out fault) is not { } place)
+        if (LogLocation.Find(request.Folder, out problem) is not { } location)
         {
-            error.WriteLine($"raftcluster-node: {fault}");
+            error.WriteLine($"raftcluster-node: {problem}");
             return ExitCode.DataFolder;
         }
 
-        if (place.User is { } user)
+        if (location.User is { } user)
         {
             error.WriteLine(
                 $"raftcluster-node: {user} uses this folder: what it writes meanwhile may be missing, and its last batch look torn");
@@ -47,7 +47,7 @@ internal static class LogCommand
 
         try
         {
-            return request.Verb == LogVerb.Dump ? Dump(request, place, buffered, isClosed) : Verify(request, place, buffered);
+            return request.Verb == LogVerb.Dump ? Dump(request, location, buffered, isClosed) : Verify(request, location, buffered);
         }
         catch (DiskException failed)
         {
@@ -56,24 +56,24 @@ internal static class LogCommand
         }
     }
 
-    private static int Dump(LogRequest request, LogLocation place, Stream output, Func<bool> isClosed)
+    private static int Dump(LogRequest request, LogLocation location, Stream output, Func<bool> isClosed)
     {
         using var text = Text(output);
         using var json = new JsonDump(output);
         IDump dump = request.Json ? json : new TextDump(text);
         var isSound = true;
-var shown = 0;
-        foreach (var step in new LogWalk().Follow(place.Read()))
+var printed = 0;
+        foreach (var step in new LogChecker().Check(location.Read()))
         {
-            var malformed = step.Finding is LogFinding.Written written ? Malformed.What(written.Entry) : null;
+            var malformed = step.Finding is LogFinding.Written written ? Malformed.FindError(written.Entry) : null;
             isSound &= malformed is null && step.Finding is not LogFinding.Damaged;
-            if (!IsWanted(request, step))
+            if (!IsSelected(request, step))
             {
                 continue;
             }
 
-            dump.Show(step, malformed);
-            if (++shown % BetweenLooks == 0)
+            dump.Print(step, malformed);
+            if (++printed % RecordsPerClosedCheck == 0)
             {
                 text.Flush();
                 if (isClosed())
@@ -86,9 +86,9 @@ var shown = 0;
         return isSound ? ExitCode.Ok : ExitCode.Corrupt;
     }
 
-    private static int Verify(LogRequest request, LogLocation place, Stream output)
+    private static int Verify(LogRequest request, LogLocation location, Stream output)
     {
-        var verification = Verification.Of(place);
+        var verification = Verification.Of(location);
         if (request.Json)
         {
             verification.WriteJson(output);
@@ -102,7 +102,7 @@ var shown = 0;
         return verification.IsSound ? ExitCode.Ok : ExitCode.Corrupt;
     }
 
-    private static bool IsWanted(LogRequest request, LogStep step) => step.Finding switch
+    private static bool IsSelected(LogRequest request, LogStep step) => step.Finding switch
     {
         LogFinding.Damaged => true,
         LogFinding.Written written => written.Entry.Index >= request.From && written.Entry.Index <= request.To,

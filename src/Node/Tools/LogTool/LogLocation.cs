@@ -12,37 +12,37 @@ internal sealed record LogLocation(string Folder, string? User)
 {
     /// <summary>Finds the log of a node's data folder, or of the log folder in it.</summary>
     /// <param name="path">The folder.</param>
-    /// <param name="fault">Why no log was found.</param>
-    public static LogLocation? Find(string path, out string? fault)
+    /// <param name="error">Why no log was found.</param>
+    public static LogLocation? Find(string path, out string? error)
     {
-        fault = null;
+        error = null;
         try
         {
             path = Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
             if (!Directory.Exists(path))
             {
-                fault = File.Exists(path) ? $"{path} is a file: name the folder it is in" : $"{path} is not there";
+                error = File.Exists(path) ? $"{path} is a file: name the folder it is in" : $"{path} is not there";
                 return null;
             }
 
             var log = Path.Combine(path, LogFolder.Name);
             if (Directory.Exists(log))
             {
-                return new LogLocation(log, DataFolder.UserOf(path));
+                return new LogLocation(log, DataFolder.FindLockHolder(path));
             }
 
             if (IsLog(path))
             {
-                return new LogLocation(path, Path.GetDirectoryName(path) is { } data ? DataFolder.UserOf(data) : null);
+                return new LogLocation(path, Path.GetDirectoryName(path) is { } data ? DataFolder.FindLockHolder(data) : null);
             }
 
             var inner = Directory.EnumerateDirectories(path).Order()
                 .FirstOrDefault(each => Directory.Exists(Path.Combine(each, LogFolder.Name)));
-            fault = $"{path} is neither a node's data folder nor its log folder" + (inner is null ? "" : $"; did you mean {inner}?");
+            error = $"{path} is neither a node's data folder nor its log folder" + (inner is null ? "" : $"; did you mean {inner}?");
         }
         catch (Exception unread) when (unread is IOException or UnauthorizedAccessException or ArgumentException or NotSupportedException)
         {
-            fault = $"{path} can't be read: {OneLine.Of(unread)}";
+            error = $"{path} can't be read: {OneLine.Of(unread)}";
         }
 
         return null;

@@ -40,11 +40,11 @@ internal sealed record LogRequest(LogVerb Verb, string Folder, bool Json, long F
 
     /// <summary>Parses the arguments after <c>log</c>.</summary>
     /// <param name="words">The arguments.</param>
-    /// <param name="fault">The usage error; null if there is none, or help was requested.</param>
+    /// <param name="error">The usage error; null if there is none, or help was requested.</param>
     /// <returns>Null when there is nothing to do.</returns>
-    public static LogRequest? Read(ReadOnlySpan<string> words, out string? fault)
+    public static LogRequest? Read(ReadOnlySpan<string> words, out string? error)
     {
-        fault = null;
+        error = null;
         LogVerb? verb = null;
         string? folder = null;
         var json = false;
@@ -63,7 +63,7 @@ var to = long.MaxValue;
                     if (at + 1 == words.Length
                         || !long.TryParse(words[at + 1], NumberStyles.None, CultureInfo.InvariantCulture, out var index))
                     {
-                        fault = $"{words[at]} needs an index";
+                        error = $"{words[at]} needs an index";
                         return null;
                     }
 
@@ -80,20 +80,20 @@ var to = long.MaxValue;
                     folder = path;
                     break;
                 case var other:
-                    fault = verb is null ? $"'{other}' is neither dump nor verify" : $"'{other}' means nothing to log {Word(verb.Value)}";
+                    error = verb is null ? $"'{other}' is neither dump nor verify" : $"'{other}' means nothing to log {Word(verb.Value)}";
                     return null;
             }
         }
 
         if (verb is null)
         {
-            fault = "log needs dump or verify";
+            error = "log needs dump or verify";
             return null;
         }
 
         if (folder is null)
         {
-            fault = $"log {Word(verb.Value)} needs a folder";
+            error = $"log {Word(verb.Value)} needs a folder";
             return null;
         }
 

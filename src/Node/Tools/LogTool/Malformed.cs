@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Tools.LogTool;
 internal static class Malformed
 {
     /// <summary>Returns why no node could apply an entry; null if it is valid.</summary>
-    public static string? What(LogEntry entry)
+    public static string? FindError(LogEntry entry)
     {
         if (entry.Kind != LogEntryKind.Command || entry.Payload.IsEmpty)
         {

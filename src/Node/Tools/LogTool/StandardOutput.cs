@@ -16,18 +16,18 @@ internal static partial class StandardOutput
             return false;
         }
 
-        var watched = new Watched { File = Descriptor };
-        return Poll(ref watched, 1, 0) > 0 && (watched.Happened & Error) != 0;
+        var descriptor = new PollDescriptor { File = Descriptor };
+        return Poll(ref descriptor, 1, 0) > 0 && (descriptor.ReturnedEvents & Error) != 0;
     }
 
     [LibraryImport("libc", EntryPoint = "poll")]
-    private static partial int Poll(ref Watched files, nuint count, int milliseconds);
+    private static partial int Poll(ref PollDescriptor files, nuint count, int milliseconds);
 
     [StructLayout(LayoutKind.Sequential)]
-    private struct Watched
+    private struct PollDescriptor
     {
         public int File;
-        public short Wanted;
-        public short Happened;
+        public short Events;
+        public short ReturnedEvents;
     }
 }

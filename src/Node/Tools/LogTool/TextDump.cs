@@ -8,13 +8,13 @@ internal sealed class TextDump(TextWriter writer) : IDump
     private string? _file;
 
     /// <inheritdoc/>
-    public void Show(LogStep step, string? malformed)
+    public void Print(LogStep step, string? malformed)
     {
         var finding = step.Finding;
         var what = finding switch
         {
             LogFinding.Void gone => $"void: the log is reset in {gone.Since}, and the next start removes this segment",
-            LogFinding.SegmentBegins { BeginsAnew: true } begins =>
+            LogFinding.SegmentBegins { IsReset: true } begins =>
                 $"the log is reset behind a snapshot, after index {begins.BaseIndex} of term {begins.BaseTerm}",
             LogFinding.SegmentBegins begins => $"a segment begins, after index {begins.BaseIndex} of term {begins.BaseTerm}",
             LogFinding.Written written => Of(written.Entry, malformed) + Of(step.Replaces),

@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Tools.LogTool;
 /// <summary>Formats a transaction of several operations for a log dump, as text or as JSON.</summary>
 internal static class TransactionText
 {
-    private const int MostShown = 3;
+    private const int MaxItemsDisplayed = 3;
 
     /// <summary>Describes a transaction in a few words.</summary>
     public static void Append(StringBuilder text, Transaction transaction)
@@ -61,30 +61,30 @@ internal static class TransactionText
         text.Append('}');
     }
 
-    private static void Append<T>(StringBuilder text, ImmutableArray<T> parts, string separator, Action<StringBuilder, T> append)
+    private static void Append<T>(StringBuilder text, ImmutableArray<T> items, string separator, Action<StringBuilder, T> append)
     {
-        for (var i = 0; i < Math.Min(parts.Length, MostShown); i++)
+        for (var i = 0; i < Math.Min(items.Length, MaxItemsDisplayed); i++)
         {
             text.Append(i == 0 ? "" : separator);
-            append(text, parts[i]);
+            append(text, items[i]);
         }
 
-        if (parts.Length > MostShown)
+        if (items.Length > MaxItemsDisplayed)
         {
-            text.Append(CultureInfo.InvariantCulture, $"{separator}{parts.Length - MostShown} more");
+            text.Append(CultureInfo.InvariantCulture, $"{separator}{items.Length - MaxItemsDisplayed} more");
         }
     }
 
     private static void Append(StringBuilder text, Condition condition)
     {
-        text.Append(BytesText.Show(condition.Table)).Append(' ').Append(BytesText.Show(condition.Key.Span)).Append(' ');
+        text.Append(BytesText.Format(condition.Table)).Append(' ').Append(BytesText.Format(condition.Key.Span)).Append(' ');
         if (condition.End is { } end)
         {
-            text.Append("to ").Append(BytesText.Show(end.Span)).Append(' ');
+            text.Append("to ").Append(BytesText.Format(end.Span)).Append(' ');
         }
 
         text.Append(Name(condition.Subject));
-        text.Append(condition.Column is { } column ? " " + BytesText.Show(column) : "");
+        text.Append(condition.Column is { } column ? " " + BytesText.Format(column) : "");
         text.Append(' ').Append(Name(condition.Comparison)).Append(' ');
         switch (condition.Subject)
         {

@@ -12,24 +12,24 @@ namespace RaftCluster.Node.Tools.LogTool;
 internal sealed class Verification
 {
     private readonly List<LogStep> _damage = [];
-    private readonly LogWalk _walk;
+    private readonly LogChecker _checker;
     private readonly string _folder;
     private (long Segments, long Void, long Records, long Replaced) _totals;
     private LogFinding.Torn? _torn;
     private long? _voteTerm;
-    private bool _voteWantsMending;
+    private bool _voteNeedsRepair;
 
-    private Verification(string folder, LogWalk walk) 
+    private Verification(string folder, LogChecker checker) 
 {
 _folder = folder;
-_walk = walk;
+_checker = checker;
 }
 
     /// <summary>Whether nothing is damaged.</summary>
     public bool IsSound => _damage.Count == 0;
 
     /// <summary>The index and term of the log's last entry.</summary>
-    public (long Index, long Term) Last => (_walk.LastIndex, _walk.LastTerm);
+    public (long Index, long Term) Last => (_checker.LastIndex, _checker.LastTerm);
 
     /// <summary>The term in the vote file; null if the file is missing or unreadable.</summary>
     public long? VoteTerm => _voteTerm;
@@ -41,11 +41,11 @@ _walk = walk;
 
     /// <summary>Reads and checks a whole log.</summary>
     /// <exception cref="IOException">A file can't be read.</exception>
-    public static Verification Of(LogLocation place)
+    public static Verification Of(LogLocation location)
     {
-        var walk = new LogWalk();
-        var verification = new Verification(place.Folder, walk);
-        foreach (var step in walk.Follow(place.Read()))
+        var checker = new LogChecker();
+        var verification = new Verification(location.Folder, checker);
+        foreach (var step in checker.Check(location.Read()))
         {
             verification.Count(step);
         }
@@ -65,12 +65,12 @@ _walk = walk;
         }
 
         writer.WriteLine($"records   {_totals.Records}, by which {_totals.Replaced} entries were replaced");
-        writer.WriteLine(_walk.FirstIndex == 0
-            ? $"entries   none{(_walk.LastIndex == 0 ? "" : $" after entry {_walk.LastIndex} of term {_walk.LastTerm}")}"
-            : $"entries   {_walk.FirstIndex} of term {_walk.FirstTerm?.ToString(System.Globalization.CultureInfo.InvariantCulture) ?? "?"} "
-              + $"to {_walk.LastIndex} of term {_walk.LastTerm}");
+        writer.WriteLine(_checker.FirstIndex == 0
+            ? $"entries   none{(_checker.LastIndex == 0 ? "" : $" after entry {_checker.LastIndex} of term {_checker.LastTerm}")}"
+            : $"entries   {_checker.FirstIndex} of term {_checker.FirstTerm?.ToString(System.Globalization.CultureInfo.InvariantCulture) ?? "?"} "
+              + $"to {_checker.LastIndex} of term {_checker.LastTerm}");
         writer.WriteLine(_voteTerm is { } term
-            ? $"vote      term {term}{(_voteWantsMending ? "; one copy is older or unreadable: the next start mends it" : "")}"
+            ? $"vote      term {term}{(_voteNeedsRepair ? "; one copy is older or unreadable: the next start mends it" : "")}"
             : "vote      none");
         if (_torn is { } torn)
         {
@@ -99,10 +99,10 @@ _walk = walk;
             json.WriteNumber("void", _totals.Void);
             json.WriteNumber("records", _totals.Records);
             json.WriteNumber("replaced", _totals.Replaced);
-            WriteNumber(json, "firstIndex", _walk.FirstIndex == 0 ? null : _walk.FirstIndex);
-            WriteNumber(json, "firstTerm", _walk.FirstIndex == 0 ? null : _walk.FirstTerm);
-            WriteNumber(json, "lastIndex", _walk.LastIndex == 0 ? null : _walk.LastIndex);
-            WriteNumber(json, "lastTerm", _walk.LastIndex == 0 ? null : _walk.LastTerm);
+            WriteNumber(json, "firstIndex", _checker.FirstIndex == 0 ? null : _checker.FirstIndex);
+            WriteNumber(json, "firstTerm", _checker.FirstIndex == 0 ? null : _checker.FirstTerm);
+            WriteNumber(json, "lastIndex", _checker.LastIndex == 0 ? null : _checker.LastIndex);
+            WriteNumber(json, "lastTerm", _checker.LastIndex == 0 ? null : _checker.LastTerm);
             WriteNumber(json, "voteTerm", _voteTerm);
             if (_torn is { } torn)
             {
@@ -155,9 +155,9 @@ _walk = walk;
             case LogFinding.Written written:
                 _totals.Records++;
                 _totals.Replaced += step.Replaces?.Count ?? 0;
-                if (Malformed.What(written.Entry) is { } malformed)
+                if (Malformed.FindError(written.Entry) is { } malformed)
                 {
-                    Damage(written.File, written.Offset, malformed, written.Entry.Index);
+                    AddDamage(written.File, written.Offset, malformed, written.Entry.Index);
                 }
 
                 break;
@@ -179,7 +179,7 @@ _walk = walk;
         {
             if (_totals.Records > 0)
             {
-                Damage(LogFolder.Vote, 0, "it is missing beside a log that has entries", null);
+                AddDamage(LogFolder.Vote, 0, "it is missing beside a log that has entries", null);
             }
 
             return;
@@ -189,23 +189,23 @@ _walk = walk;
         var (first, second) = VoteFile.ReadCopies(file);
         if (first is null && second is null)
         {
-            Damage(LogFolder.Vote, 0, "neither copy of the term and vote can be read", null);
+            AddDamage(LogFolder.Vote, 0, "neither copy of the term and vote can be read", null);
             return;
         }
 
         var vote = VoteFile.Newest(file, first, second);
         _voteTerm = vote.Term;
-_voteWantsMending = first?.Sequence != second?.Sequence;
+_voteNeedsRepair = first?.Sequence != second?.Sequence;
         if (_totals.Segments == 0 && IsSound && vote.Sequence > 0)
         {
-            Damage(LogFolder.SegmentName(1), 0, $"all segments are missing, and the vote file beside them is in term {vote.Term}", 1);
+            AddDamage(LogFolder.SegmentName(1), 0, $"all segments are missing, and the vote file beside them is in term {vote.Term}", 1);
         }
-        else if (vote.Term < _walk.LastTerm)
+        else if (vote.Term < _checker.LastTerm)
         {
-            Damage(LogFolder.Vote, 0, $"it is in term {vote.Term}, and the log holds an entry of term {_walk.LastTerm}", null);
+            AddDamage(LogFolder.Vote, 0, $"it is in term {vote.Term}, and the log holds an entry of term {_checker.LastTerm}", null);
         }
     }
 
-    private void Damage(string file, long offset, string what, long? index) =>
+    private void AddDamage(string file, long offset, string what, long? index) =>
         _damage.Add(new LogStep(new LogFinding.Damaged(file, offset, what), index));
 }

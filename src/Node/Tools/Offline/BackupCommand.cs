@@ -50,7 +50,7 @@ internal static class BackupCommand
         var verb = words.Length == 0 ? "" : words[0];
         if (words is ["rows", var file])
         {
-            return GuardAsync(error, () =>
+            return ReportErrorsAsync(error, () =>
             {
                 using var rows = Console.OpenStandardOutput();
                 BackupRows.Print(file, rows);
@@ -59,12 +59,12 @@ internal static class BackupCommand
         }
 
         var isVerify = verb == "verify";
-        var read = Words.Read(
+        var arguments = OfflineArguments.Read(
             verb is "verify" or "restore" ? words[1..] : words,
             isVerify ? _verify : _restore,
             isVerify ? ["--json", "--quick"] : ["--json", "--rows-later", RevisionRaise.Raise, RevisionRaise.Keep],
-            out var fault);
-        if (read.Help)
+            out var problem);
+        if (arguments.Help)
         {
             output.WriteLine(Help);
             return Task.FromResult(ExitCode.Ok);
@@ -72,28 +72,28 @@ internal static class BackupCommand
 
         if (verb is not ("verify" or "restore"))
         {
-            fault ??= "backup needs verify or restore";
+            problem ??= "backup needs verify or restore";
         }
-        else if (read.Rest.Count == 0)
+        else if (arguments.Positional.Count == 0)
         {
-            fault ??= $"backup {verb} needs the file of a backup";
+            problem ??= $"backup {verb} needs the file of a backup";
         }
 
         BackupRestore? restore = null;
-        fault ??= isVerify ? null : ReadRestore(read, out restore);
-        if (fault is not null)
+        problem ??= isVerify ? null : ReadRestore(arguments, out restore);
+        if (problem is not null)
         {
-            error.WriteLine($"raftcluster-node: {fault}; see 'raftcluster-node backup --help'");
+            error.WriteLine($"raftcluster-node: {problem}; see 'raftcluster-node backup --help'");
             return Task.FromResult(ExitCode.Usage);
         }
 
-        return GuardAsync(error, () => isVerify
-            ? Task.FromResult(VerifiedBackup.Run(read.Rest, read.Has("--quick"), read["--scratch"], read.Has("--json"), output))
-            : RestoreAsync(restore!, read, output, error));
+        return ReportErrorsAsync(error, () => isVerify
+            ? Task.FromResult(VerifiedBackup.Run(arguments.Positional, arguments.Has("--quick"), arguments["--scratch"], arguments.Has("--json"), output))
+            : RestoreAsync(restore!, arguments, output, error));
     }
 
     /// <summary>Runs a command, and turns its failure into an error line and an exit code.</summary>
-    public static async Task<int> GuardAsync(TextWriter error, Func<Task<int>> run)
+    public static async Task<int> ReportErrorsAsync(TextWriter error, Func<Task<int>> run)
     {
         var code = 0;
 var message = "";
@@ -141,14 +141,14 @@ message = failed.Message;
         return code;
     }
 
-    private static async Task<int> RestoreAsync(BackupRestore restore, Words read, TextWriter output, TextWriter error)
+    private static async Task<int> RestoreAsync(BackupRestore restore, OfflineArguments arguments, TextWriter output, TextWriter error)
     {
-        var chain = BackupChain.Read(read.Rest);
-        var (fault, restored) = await restore.RunAsync(chain).ConfigureAwait(false);
-        if (fault is not null)
+        var chain = BackupChain.Read(arguments.Positional);
+        var (problem, restored) = await restore.RunAsync(chain).ConfigureAwait(false);
+        if (problem is not null)
         {
-            error.WriteLine($"raftcluster-node: {fault.Message}");
-            return fault.Code;
+            error.WriteLine($"raftcluster-node: {problem.Message}");
+            return problem.Code;
         }
 
         var (position, identity, raisedTo) = restored!;
@@ -173,7 +173,7 @@ message = failed.Message;
                 + $"'raftctl table placement {table} --wait', and then 'raftctl backup load {chain.Files[^1]}'");
         }
 
-        if (read.Has("--json"))
+        if (arguments.Has("--json"))
         {
             output.WriteLine(OfflineJson.Write(json =>
             {
@@ -195,14 +195,14 @@ message = failed.Message;
         output.WriteLine(string.Create(
             CultureInfo.InvariantCulture,
             $"restored {data} to revision {position.Revision}, state hash {position.StateHash}"));
-        VerifiedBackup.Say(output, restored.Leaderless);
+        VerifiedBackup.Print(output, restored.Leaderless);
         if (raisedTo is { } raised)
         {
             output.WriteLine(RevisionRaise.Describe(raised));
         }
         else if (!RevisionRaise.KeepsIdsApart(raises: false, chain.Headers[^1].StateVersion))
         {
-            output.WriteLine(RevisionRaise.IdsComeAgain);
+            output.WriteLine(RevisionRaise.IdReuseWarning);
         }
 
         if (raisedTo is null && restore.Raises is null)
@@ -217,13 +217,13 @@ message = failed.Message;
         return ExitCode.Ok;
     }
 
-    private static string? ReadRestore(Words read, out BackupRestore? restore)
+    private static string? ReadRestore(OfflineArguments arguments, out BackupRestore? restore)
     {
         restore = null;
-        var http = read["--http"] ?? "http://127.0.0.1:8001";
-var peer = read["--peer"] ?? "127.0.0.1:7001";
+        var http = arguments["--http"] ?? "http://127.0.0.1:8001";
+var peer = arguments["--peer"] ?? "127.0.0.1:7001";
         long? upTo = null;
-        if (read["--to-revision"] is { } text)
+        if (arguments["--to-revision"] is { } text)
         {
             if (!long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var revision))
             {
@@ -233,22 +233,22 @@ var peer = read["--peer"] ?? "127.0.0.1:7001";
             upTo = revision;
         }
 
-        if (read["--data"] is not { Length: > 0 } data)
+        if (arguments["--data"] is not { Length: > 0 } data)
         {
             return "--data is missing: the folder to make";
         }
 
-        if (PathText.Doubt(data) is { } doubt)
+        if (PathText.FindMistake(data) is { } mistake)
         {
-            return $"--data '{PathText.Show(data)}' {doubt}";
+            return $"--data '{PathText.Escape(data)}' {mistake}";
         }
 
-        if (read["--node"] is not { } node || !NodeName.IsValid(node))
+        if (arguments["--node"] is not { } node || !NodeName.IsValid(node))
         {
             return $"--node is missing or no name: {NodeName.Form}";
         }
 
-        if (read["--cluster"] is { } cluster && !NodeName.IsValid(cluster))
+        if (arguments["--cluster"] is { } cluster && !NodeName.IsValid(cluster))
         {
             return $"--cluster '{cluster}' is not a valid name: {NodeName.Form}";
         }
@@ -263,19 +263,19 @@ var peer = read["--peer"] ?? "127.0.0.1:7001";
             return $"--peer '{peer}' {wrongPeer}";
         }
 
-        if (RevisionRaise.Read(read, out var raises) is { } both)
+        if (RevisionRaise.Read(arguments, out var raises) is { } conflict)
         {
-            return both;
+            return conflict;
         }
 
-        if (read.Has("--rows-later") && upTo is not null)
+        if (arguments.Has("--rows-later") && upTo is not null)
         {
             return "--rows-later does not go with --to-revision: leave out the later files instead";
         }
 
         restore = new BackupRestore(
-            data, node, Addresses.Show(url), endPoint.ToString(), read["--cluster"], upTo)
-        { Raises = raises, RowsLater = read.Has("--rows-later") };
+            data, node, Addresses.Format(url), endPoint.ToString(), arguments["--cluster"], upTo)
+        { Raises = raises, RowsLater = arguments.Has("--rows-later") };
         return null;
     }
 }

@@ -49,8 +49,8 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             return (new StartFault(ExitCode.DataFolder, $"{data} is a file"), null);
         }
 
-        var isThere = Directory.Exists(data);
-        if (isThere && Directory.EnumerateFileSystemEntries(data).Any())
+        var existed = Directory.Exists(data);
+        if (existed && Directory.EnumerateFileSystemEntries(data).Any())
         {
             return (new StartFault(ExitCode.DataFolder, $"{data} is not empty: a restore overwrites nothing; name a new folder"), null);
         }
@@ -65,10 +65,10 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         {
             using (folder)
             {
-                var restored = await MakeAsync(chain, folder!).ConfigureAwait(false);
+                var restored = await BuildFolderAsync(chain, folder!).ConfigureAwait(false);
                 new CopyLineage(Recovery.IdOf(restored.Identity), []).Save(folder!.Path);
                 using var audit = AuditLog.Of(data, Node);
-                await audit.NoteAsync(AuditAction.OfUser("restore", json => Write(json, restored))).ConfigureAwait(false);
+                await audit.RecordAsync(AuditAction.OfUser("restore", json => Write(json, restored))).ConfigureAwait(false);
                 fault = folder!.Claim(restored.Identity, StatedOptions.All);
                 isDone = fault is null;
                 return (fault, restored);
@@ -78,12 +78,12 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         {
             if (!isDone)
             {
-                Clear(data, isThere);
+                Clear(data, existed);
             }
         }
     }
 
-    private async Task<Restored> MakeAsync(BackupChain chain, DataFolder folder)
+    private async Task<Restored> BuildFolderAsync(BackupChain chain, DataFolder folder)
     {
         var disk = LocalDisk.Instance;
         var last = chain.Headers[^1];
@@ -95,15 +95,15 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         chain.SkipsCopies = RowsLater;
         var position = chain.Assemble(Path.Combine(folder.Path, StorePointer.First.Folder), UpTo);
         var later = RowsLater
-            ? RestoredCopies.LeavePlacedOut(chain, Path.Combine(folder.Path, StorePointer.First.Folder))
+            ? RestoredReplicas.LeavePlacedOut(chain, Path.Combine(folder.Path, StorePointer.First.Folder))
             : [];
         if (later.Length > 0)
         {
             DurableFile.Replace(
-                Path.Combine(folder.Path, OwnCopy.RowsLaterName), BitConverter.GetBytes(last.CreatedAt.UtcTicks));
+                Path.Combine(folder.Path, LocalReplicaManager.RowsLaterName), BitConverter.GetBytes(last.CreatedAt.UtcTicks));
         }
 
-        var tables = RestoredCopies.Gather(chain, Path.Combine(folder.Path, StorePointer.First.Folder), UpTo);
+        var tables = RestoredReplicas.Gather(chain, Path.Combine(folder.Path, StorePointer.First.Folder), UpTo);
         var copies = Path.Combine(folder.Path, StorePointer.First.Folder, CopiesFile.Name);
         if (File.Exists(copies))
         {
@@ -118,16 +118,16 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
                 Path.Combine(folder.Path, StorePointer.First.Folder), last.EtcdClients, raises,
                 TimeProvider.System.GetUtcNow(), last.StateVersion)
             : position;
-        using (var vote = VoteStore.Open(log, Leave))
+        using (var vote = VoteStore.Open(log, IgnoreFatalError))
         {
             vote.Save(Math.Max(start.Term, last.CurrentTerm), []);
         }
 
-        await using (var begun = SegmentedLog.Open(log, new SegmentedLogOptions { SegmentBytes = 1 << 20 }, Leave, mayBeGone: true))
+        await using (var newLog = SegmentedLog.Open(log, new SegmentedLogOptions { SegmentBytes = 1 << 20 }, IgnoreFatalError, mayBeGone: true))
         {
             if (start.Index > 0)
             {
-                await begun.BeginAnewAsync(start.Index, start.Term).ConfigureAwait(false);
+                await newLog.ResetAsync(start.Index, start.Term).ConfigureAwait(false);
             }
         }
 
@@ -137,7 +137,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         {
             // An older version must neither open these rows nor join them.
             var self = Recovery.MemberAt(Node, Http, Peer);
-            var members = ClusterConfiguration.Initial([self]).Under(last.StateVersion);
+            var members = ClusterConfiguration.Initial([self]).WithStateVersion(last.StateVersion);
             ConfigurationStore.Replace(disk, folder.Path, new ConfigurationAt(start.Index, start.Term, members));
         }
 
@@ -185,14 +185,14 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
     /// The log's callback for fatal errors. It does nothing, because there is no node to stop, and the failure is
     /// thrown to the caller.
     /// </summary>
-    private static void Leave(int code, string message)
+    private static void IgnoreFatalError(int code, string message)
     {
     }
 
-    private static void Clear(string data, bool wasThere)
+    private static void Clear(string data, bool existed)
     {
         Directory.Delete(data, recursive: true);
-        if (wasThere)
+        if (existed)
         {
             Directory.CreateDirectory(data);
         }

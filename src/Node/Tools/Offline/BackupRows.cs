@@ -19,13 +19,13 @@ internal static class BackupRows
         using (var reader = BackupReader.Open(file))
         {
             var first = new ArrayBufferWriter<byte>();
-            CopyDump.Write(
-                first, new KeptRow(CopyKey.Of(0, []), BitConverter.GetBytes(reader.Header.CreatedAt.UtcTicks)));
+            ReplicaDump.Write(
+                first, new KeptRow(StorageKeys.Of(0, []), BitConverter.GetBytes(reader.Header.CreatedAt.UtcTicks)));
             output.Write(first.WrittenSpan);
         }
 
         var tables = new HashSet<long>();
-        var header = Copy(file, output, table =>
+        var header = WriteRows(file, output, table =>
         {
             tables.Add(table);
             return true;
@@ -33,7 +33,7 @@ internal static class BackupRows
         var ends = new ArrayBufferWriter<byte>();
         foreach (var table in header.Leaderless.IsDefault ? tables.AsEnumerable() : header.Leaderless)
         {
-            CopyDump.Write(ends, new KeptRow(CopyKey.Of(table, []), []));
+            ReplicaDump.Write(ends, new KeptRow(StorageKeys.Of(table, []), []));
         }
 
         output.Write(ends.WrittenSpan);
@@ -42,17 +42,17 @@ internal static class BackupRows
 
     /// <summary>Copies the rows of some tables.</summary>
     /// <exception cref="BackupException">The backup is damaged.</exception>
-    public static BackupHeader Copy(string file, Stream output, Func<long, bool> isWanted)
+    public static BackupHeader WriteRows(string file, Stream output, Func<long, bool> isSelected)
     {
         using var reader = BackupReader.Open(file);
         if (reader.Header.IsIncrement)
         {
-            reader.Copies = _ => new Filter(output, isWanted);
+            reader.Copies = _ => new Filter(output, isSelected);
             new IncrementReplay(reader, target: null).Run();
         }
         else
         {
-            reader.ReadFiles(part => part.Name == CopiesFile.Name ? new Filter(output, isWanted) : Stream.Null);
+            reader.ReadFiles(part => part.Name == CopiesFile.Name ? new Filter(output, isSelected) : Stream.Null);
         }
 
         return reader.Header;
@@ -62,7 +62,7 @@ internal static class BackupRows
     /// A stream that writes the rows of the selected tables to the output. It buffers an incomplete row until the rest
     /// arrives.
     /// </summary>
-    private sealed class Filter(Stream output, Func<long, bool> isWanted) : MemoryStream
+    private sealed class Filter(Stream output, Func<long, bool> isSelected) : MemoryStream
     {
         private readonly ArrayBufferWriter<byte> _rows = new();
 
@@ -70,11 +70,11 @@ internal static class BackupRows
         {
             base.Write(buffer, offset, count);
             ReadOnlySpan<byte> rest = GetBuffer().AsSpan(0, (int)Length);
-            while (CopyDump.TakeFirst(ref rest) is { } row)
+            while (ReplicaDump.ReadNext(ref rest) is { } row)
             {
-                if (isWanted(CopyKey.TableOf(row.Place)))
+                if (isSelected(StorageKeys.TableOf(row.StorageKey)))
                 {
-                    CopyDump.Write(_rows, row);
+                    ReplicaDump.Write(_rows, row);
                 }
             }
 

@@ -33,57 +33,57 @@ internal static class RecoverCommand
     /// <returns>One of <see cref="ExitCode"/>.</returns>
     public static Task<int> RunAsync(string[] words, TextWriter output, TextWriter error)
     {
-        var read = Words.Read(
-            words, ["--data"], [Accept, "--json", RevisionRaise.Raise, RevisionRaise.Keep], out var fault);
-        if (read.Help)
+        var arguments = OfflineArguments.Read(
+            words, ["--data"], [Accept, "--json", RevisionRaise.Raise, RevisionRaise.Keep], out var problem);
+        if (arguments.Help)
         {
             output.WriteLine(Help);
             return Task.FromResult(ExitCode.Ok);
         }
 
-        string[] folders = read["--data"]?.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries) ?? [];
-        if (read.Rest.Count > 0)
+        string[] folders = arguments["--data"]?.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries) ?? [];
+        if (arguments.Positional.Count > 0)
         {
-            fault ??= $"'{read.Rest[0]}' belongs to no option";
+            problem ??= $"'{arguments.Positional[0]}' belongs to no option";
         }
         else if (folders.Length == 0)
         {
-            fault ??= "--data is missing: the data folders that are left, with commas between them";
+            problem ??= "--data is missing: the data folders that are left, with commas between them";
         }
-        else if (fault is null && folders.Select(Path.GetFullPath).Distinct().Count() < folders.Length)
+        else if (problem is null && folders.Select(Path.GetFullPath).Distinct().Count() < folders.Length)
         {
-            fault = "--data names a folder twice";
+            problem = "--data names a folder twice";
         }
 
-        var both = RevisionRaise.Read(read, out var raises);
-        fault ??= both;
-        if (fault is not null)
+        var conflict = RevisionRaise.Read(arguments, out var raises);
+        problem ??= conflict;
+        if (problem is not null)
         {
-            error.WriteLine($"raftcluster-node: {fault}; see 'raftcluster-node recover --help'");
+            error.WriteLine($"raftcluster-node: {problem}; see 'raftcluster-node recover --help'");
             return Task.FromResult(ExitCode.Usage);
         }
 
-        return BackupCommand.GuardAsync(error, () => Task.FromResult(Run(folders, raises, read, output, error)));
+        return BackupCommand.ReportErrorsAsync(error, () => Task.FromResult(Run(folders, raises, arguments, output, error)));
     }
 
-    private static int Run(string[] folders, bool? raises, Words read, TextWriter output, TextWriter error)
+    private static int Run(string[] folders, bool? raises, OfflineArguments arguments, TextWriter output, TextWriter error)
     {
         var recovery = new Recovery([.. folders.Select(SurvivingFolder.Read)]) { Raises = raises };
-        var accepts = read.Has(Accept);
-var asJson = read.Has("--json");
+        var accepts = arguments.Has(Accept);
+var asJson = arguments.Has("--json");
         if (!asJson)
         {
             RecoveryReport.Write(output, recovery);
         }
 
-        if (recovery.Refusal() is { } refusal)
+        if (recovery.FindRejection() is { } rejection)
         {
             WriteJson(output, asJson, recovery, done: false);
-            error.WriteLine($"raftcluster-node: {refusal}; nothing was changed");
+            error.WriteLine($"raftcluster-node: {rejection}; nothing was changed");
             return ExitCode.DataFolder;
         }
 
-        if (recovery.Lost is { } lost)
+        if (recovery.NewerUnusable is { } lost)
         {
             error.WriteLine(
                 $"raftcluster-node: WARNING: {lost.Path} may hold more, up to entry {lost.Last.Index} of term {lost.Last.Term}, but can't be used");
@@ -100,10 +100,10 @@ var asJson = read.Has("--json");
             return ExitCode.Ok;
         }
 
-        if (recovery.Run(TimeProvider.System.GetUtcNow(), out var identity) is { } fault)
+        if (recovery.Run(TimeProvider.System.GetUtcNow(), out var identity) is { } problem)
         {
-            error.WriteLine($"raftcluster-node: {fault.Message}");
-            return fault.Code;
+            error.WriteLine($"raftcluster-node: {problem.Message}");
+            return problem.Code;
         }
 
         WriteJson(output, asJson, recovery, done: true);
@@ -116,12 +116,12 @@ var asJson = read.Has("--json");
             }
             else if (!RevisionRaise.KeepsIdsApart(raises: false, recovery.Newest.Members?.StateVersion ?? 0))
             {
-                output.WriteLine($"Note that {RevisionRaise.IdsComeAgain}.");
+                output.WriteLine($"Note that {RevisionRaise.IdReuseWarning}.");
             }
 
             output.WriteLine($"The old files are kept in {Path.Combine(recovery.Newest.Path, $"before-epoch-{identity.Epoch}")}.");
             output.WriteLine("NEVER START A NODE ON THE OTHER OLD FOLDERS AGAIN: they belong to a history that has ended.");
-            if (Directory.Exists(Path.Combine(recovery.Newest.Path, LocalCopy.FolderName)))
+            if (Directory.Exists(Path.Combine(recovery.Newest.Path, LocalReplica.FolderName)))
             {
                 output.WriteLine(
                     "IF TABLES ARE PLACED, KEEP THEIR FOLDERS 'leaderless': those have rows that this node lacks.\n"

@@ -20,7 +20,7 @@ namespace RaftCluster.Node.Tools.Offline;
 /// </summary>
 internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
 {
-    private static readonly string[] _changed = [SurvivingFolder.IdentityName, ConfigurationStore.FileName, StorePointer.FileName, DrainMark.FileName];
+    private static readonly string[] _changedFiles = [SurvivingFolder.IdentityName, ConfigurationStore.FileName, StorePointer.FileName, DrainMark.FileName];
 
     /// <summary>Whether to raise the revision; null to do it when etcd's clients have used the cluster.</summary>
     public bool? Raises { get; init; }
@@ -35,17 +35,17 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
     public SurvivingFolder? Newest => folders.Where(folder => folder.IsUsable).MaxBy(Rank);
 
     /// <summary>An unusable folder that may hold more than <see cref="Newest"/>.</summary>
-    public SurvivingFolder? Lost => folders
+    public SurvivingFolder? NewerUnusable => folders
         .Where(folder => !folder.IsUsable && folder.Last.Index > 0)
         .FirstOrDefault(folder => Newest is not { } newest || Rank(folder).CompareTo(Rank(newest)) > 0);
 
     /// <summary>The folders whose history differs from that of <see cref="Newest"/>.</summary>
-    public List<SurvivingFolder> Apart => field ??= Newest is { } newest
-        ? [.. folders.Where(folder => folder.IsUsable && folder != newest && newest.IsApartFrom(folder))]
+    public List<SurvivingFolder> Diverged => field ??= Newest is { } newest
+        ? [.. folders.Where(folder => folder.IsUsable && folder != newest && newest.DivergesFrom(folder))]
         : [];
 
     /// <summary>Why these folders can't be recovered; null if they can.</summary>
-    public string? Refusal()
+    public string? FindRejection()
     {
         if (folders.FirstOrDefault(folder => folder.User is not null) is { } used)
         {
@@ -66,7 +66,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
             return $"these folders are of different clusters: {string.Join("; ", clusters)}";
         }
 
-        return Apart is []
+        return Diverged is []
             ? null
             : "these folders have two histories, because a majority restarted with empty folders. Name only those "
                 + $"of the one that you want to keep: {string.Join("; ", folders.Select(DescribeHistory))}";
@@ -92,15 +92,15 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
             // As on a running node, the action happens only if it can be written to the audit log.
             var entry = audit.BeginAsync(AuditAction.OfUser("recover", json => json.WriteString("data", chosen.Path))).AsTask().GetAwaiter().GetResult();
             var raises = Raises ?? chosen.HasEtcdClients();
-            var made = Change(chosen, now);
+            var newIdentity = RewriteIdentity(chosen, now);
             // This must come last: once the log has the new entry, the node must never contact the old cluster again.
-            RaisedTo = ForkAsync(chosen, made, raises, now).GetAwaiter().GetResult();
+            RaisedTo = ForkAsync(chosen, newIdentity, raises, now).GetAwaiter().GetResult();
             audit.EndAsync(entry, AuditLog.Applied, json =>
             {
-                json.WriteString("clusterId", made.ClusterId);
-                json.WriteNumber("epoch", made.Epoch);
+                json.WriteString("clusterId", newIdentity.ClusterId);
+                json.WriteNumber("epoch", newIdentity.Epoch);
             }).AsTask().GetAwaiter().GetResult();
-            identity = made;
+            identity = newIdentity;
             return null;
         }
     }
@@ -110,7 +110,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
     private static (long, long, long) Rank(SurvivingFolder folder) =>
         (folder.Last.Term, folder.Last.Index, folder.Rows?.Position.Index ?? 0);
 
-    private NodeIdentity Change(SurvivingFolder chosen, DateTimeOffset now)
+    private NodeIdentity RewriteIdentity(SurvivingFolder chosen, DateTimeOffset now)
     {
         var disk = LocalDisk.Instance;
 var before = chosen.Identity!;
@@ -119,12 +119,12 @@ var before = chosen.Identity!;
         {
             ClusterId = BackupRestore.NewClusterId(),
             Epoch = checked(before.Epoch + 1),
-            Http = Addresses.Show(self.Url),
+            Http = Addresses.Format(self.Url),
             Peer = self.Peer.ToString(),
-            Members = [Addresses.Show(self)],
+            Members = [Addresses.Format(self)],
         };
-        var kept = Keep(chosen, identity.Epoch);
-        SmallFile.Replace(disk, Path.Combine(kept, "recovery.json"), Record(chosen, identity, now));
+        var originalsFolder = SaveOriginals(chosen, identity.Epoch);
+        SmallFile.Replace(disk, Path.Combine(originalsFolder, "recovery.json"), Record(chosen, identity, now));
 
         // Save the lineage before the identity. A node that does not know its ancestor would treat its own replicas as
         // foreign.
@@ -139,10 +139,10 @@ var before = chosen.Identity!;
             disk,
             chosen.Path,
             new ConfigurationAt(
-                chosen.Last.Index, chosen.Last.Term, ClusterConfiguration.Initial([self]).Under(chosen.Members?.StateVersion ?? 0)));
+                chosen.Last.Index, chosen.Last.Term, ClusterConfiguration.Initial([self]).WithStateVersion(chosen.Members?.StateVersion ?? 0)));
         if (chosen.Pointer is { Phase: not RebuildPhase.None } pointer)
         {
-            SyncNote.Remove(disk, chosen.Path); // It may be of a log that was lost.
+            SyncMarker.Remove(disk, chosen.Path); // It may be of a log that was lost.
             (pointer with { Phase = RebuildPhase.None, Reason = "" }).Write(disk, chosen.Path);
         }
 
@@ -182,7 +182,7 @@ var before = chosen.Identity!;
 
     private static bool MayHaveLeaderlessTables(SurvivingFolder chosen) =>
         chosen.Members?.StateVersion >= EntryFormats.OfLeaderless
-        || Directory.Exists(Path.Combine(chosen.Path, LocalCopy.FolderName));
+        || Directory.Exists(Path.Combine(chosen.Path, LocalReplica.FolderName));
 
     /// <summary>Builds a member from addresses that were already validated.</summary>
     public static Member MemberAt(string node, string http, string peer)
@@ -193,21 +193,21 @@ var before = chosen.Identity!;
     }
 
     /// <summary>Saves copies of the files that are about to change, and returns their folder.</summary>
-    private static string Keep(SurvivingFolder chosen, int epoch)
+    private static string SaveOriginals(SurvivingFolder chosen, int epoch)
     {
         var disk = LocalDisk.Instance;
-        var kept = Path.Combine(chosen.Path, string.Create(CultureInfo.InvariantCulture, $"before-epoch-{epoch}"));
-        disk.CreateFolder(kept);
-        foreach (var name in _changed)
+        var originalsFolder = Path.Combine(chosen.Path, string.Create(CultureInfo.InvariantCulture, $"before-epoch-{epoch}"));
+        disk.CreateFolder(originalsFolder);
+        foreach (var name in _changedFiles)
         {
             // Keep a copy from an earlier, interrupted run, because that one is the original.
-            if (SmallFile.Read(disk, Path.Combine(chosen.Path, name)) is { } content && SmallFile.Read(disk, Path.Combine(kept, name)) is null)
+            if (SmallFile.Read(disk, Path.Combine(chosen.Path, name)) is { } content && SmallFile.Read(disk, Path.Combine(originalsFolder, name)) is null)
             {
-                SmallFile.Replace(disk, Path.Combine(kept, name), content);
+                SmallFile.Replace(disk, Path.Combine(originalsFolder, name), content);
             }
         }
 
-        return kept;
+        return originalsFolder;
     }
 
     private byte[] Record(SurvivingFolder chosen, NodeIdentity identity, DateTimeOffset now) => System.Text.Encoding.UTF8.GetBytes(

@@ -11,7 +11,7 @@ internal static class RecoveryReport
     {
         foreach (var folder in recovery.Folders)
         {
-            var isChosen = folder == recovery.Newest && recovery.Apart is [];
+            var isChosen = folder == recovery.Newest && recovery.Diverged is [];
             output.WriteLine($"folder     {folder.Path}{(isChosen ? "   <- the newest that can be used" : "")}");
             if (folder.Identity is { } identity)
             {
@@ -44,9 +44,9 @@ internal static class RecoveryReport
                 }
             }
 
-            foreach (var fault in folder.Faults)
+            foreach (var problem in folder.Problems)
             {
-                output.WriteLine($"UNUSABLE   {fault}");
+                output.WriteLine($"UNUSABLE   {problem}");
             }
 
             output.WriteLine();
@@ -61,7 +61,7 @@ internal static class RecoveryReport
         {
             json.WriteStartObject();
             json.WriteString("folder", folder.Path);
-            json.WriteBoolean("newest", folder == recovery.Newest && recovery.Apart is []);
+            json.WriteBoolean("newest", folder == recovery.Newest && recovery.Diverged is []);
             json.WriteBoolean("usable", folder.IsUsable);
             json.WriteString("node", folder.Identity?.Node);
             json.WriteString("clusterId", folder.Identity?.ClusterId);
@@ -77,9 +77,9 @@ internal static class RecoveryReport
             }
 
             json.WriteStartArray("faults");
-            foreach (var fault in folder.Faults)
+            foreach (var problem in folder.Problems)
             {
-                json.WriteStringValue(fault);
+                json.WriteStringValue(problem);
             }
 
             json.WriteEndArray();

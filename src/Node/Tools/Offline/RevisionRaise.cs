@@ -23,7 +23,7 @@ internal static class RevisionRaise
     public const string Keep = "--keep-revision";
 
     /// <summary>The warning for when <see cref="KeepsIdsApart"/> is false.</summary>
-    public const string IdsComeAgain =
+    public const string IdReuseWarning =
         $"below state version 6 fences and ids of leases may be given out a second time: if you use locks, do this with {Raise}";
 
     /// <summary>The hint for a cluster that may have got its first etcd clients after the backup.</summary>
@@ -34,13 +34,13 @@ internal static class RevisionRaise
     private const int ReadBytes = 4 << 20;
 
     /// <summary>Reads the two switches.</summary>
-    /// <param name="words">The command's arguments.</param>
+    /// <param name="arguments">The command's arguments.</param>
     /// <param name="raises">Whether to raise; null if neither switch is given.</param>
     /// <returns>A usage error, or null.</returns>
-    public static string? Read(Words words, out bool? raises)
+    public static string? Read(OfflineArguments arguments, out bool? raises)
     {
-        raises = words.Has(Raise) || words.Has(Keep) ? words.Has(Raise) : null;
-        return words.Has(Raise) && words.Has(Keep) ? $"{Raise} and {Keep} exclude each other" : null;
+        raises = arguments.Has(Raise) || arguments.Has(Keep) ? arguments.Has(Raise) : null;
+        return arguments.Has(Raise) && arguments.Has(Keep) ? $"{Raise} and {Keep} exclude each other" : null;
     }
 
     /// <summary>The message that reports a raised revision.</summary>
@@ -110,7 +110,7 @@ var term = Math.Max(1, rows.Applied.Term);
         using var rows = RowStore.Open(folder);
         if (hasEtcdClients)
         {
-            Apply(rows, [EntryCodec.EncodeTransaction(Notes.NoteEtcdClients)]);
+            Apply(rows, [EntryCodec.EncodeTransaction(Notes.RecordEtcdClients)]);
         }
 
         if (ChangesOf(rows, raises, stateVersion, now) is [_, ..] changes)
@@ -134,7 +134,7 @@ var term = Math.Max(1, rows.Applied.Term);
             return KeepsIdsApart(raises, stateVersion) ? [Notes.EncodeIdOffset(target - rows.Applied.Revision)] : [];
         }
 
-        var raise = KeyOfKubernetes(view).Concat(RaiseOf(view, target)).Select(one => EntryCodec.EncodeTransaction(one));
+        var raise = KubernetesKeyTransactions(view).Concat(RaiseTransactions(view, target)).Select(one => EntryCodec.EncodeTransaction(one));
         return offset == 0 ? [.. raise] : [Notes.EncodeIdOffset(0), .. raise];
     }
 
@@ -142,7 +142,7 @@ var term = Math.Max(1, rows.Applied.Term);
     /// Creates Kubernetes' compaction key if it is missing. A running kube-apiserver panics when that key is gone, and
     /// a backup from before the first compaction lacks it. The value is the one that the first compaction writes.
     /// </summary>
-    private static Transaction[] KeyOfKubernetes(IRowReader view)
+    private static Transaction[] KubernetesKeyTransactions(IRowReader view)
     {
         var key = "compact_rev_key"u8.ToArray();
 var revision = view.Position.Revision;
@@ -156,7 +156,7 @@ var revision = view.Position.Revision;
     /// The transactions that raise the revision. Subscriptions without a backlog continue after the new revision; the
     /// others are lost.
     /// </summary>
-    private static Transaction[] RaiseOf(IRowReader view, long target)
+    private static Transaction[] RaiseTransactions(IRowReader view, long target)
     {
         var moves =
             from name in SubscriptionRow.Names(view)

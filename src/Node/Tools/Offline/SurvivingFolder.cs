@@ -47,10 +47,10 @@ internal sealed record SurvivingFolder(string Path)
     public ClusterConfiguration? Members { get; init; }
 
     /// <summary>The problems that make it unusable; empty if there are none.</summary>
-    public ImmutableArray<string> Faults { get; init; } = [];
+    public ImmutableArray<string> Problems { get; init; } = [];
 
     /// <summary>Whether a cluster can be recovered from it.</summary>
-    public bool IsUsable => Faults.IsEmpty;
+    public bool IsUsable => Problems.IsEmpty;
 
     /// <summary>Reads a folder.</summary>
     public static SurvivingFolder Read(string path)
@@ -58,12 +58,12 @@ internal sealed record SurvivingFolder(string Path)
         var found = new SurvivingFolder(System.IO.Path.TrimEndingDirectorySeparator(System.IO.Path.GetFullPath(path)));
         if (!Directory.Exists(found.Path))
         {
-            return found.With("it is not there");
+            return found.WithProblem("it is not there");
         }
 
-        if (DataFolder.UserOf(found.Path) is { } user)
+        if (DataFolder.FindLockHolder(found.Path) is { } user)
         {
-            return found.With($"{user} uses it: stop that node first") with { User = user };
+            return found.WithProblem($"{user} uses it: stop that node first") with { User = user };
         }
 
         try
@@ -72,7 +72,7 @@ internal sealed record SurvivingFolder(string Path)
         }
         catch (Exception unread) when (unread is IOException or UnauthorizedAccessException or StorageException or LogDamageException)
         {
-            return found.With(OneLine.Of(unread));
+            return found.WithProblem(OneLine.Of(unread));
         }
     }
 
@@ -80,14 +80,14 @@ internal sealed record SurvivingFolder(string Path)
     /// <exception cref="IOException">The log can't be read.</exception>
     public bool HasEtcdClients()
     {
-        var note = EntryCodec.EncodeTransaction(Notes.NoteEtcdClients);
+        var note = EntryCodec.EncodeTransaction(Notes.RecordEtcdClients);
         return Rows!.HasEtcdClients || LogTool.LogLocation.Find(Path, out _)!.Read()
             .Any(finding => finding is LogFinding.Written written && written.Entry.Payload.Span.IndexOf(note) >= 0);
     }
 
     /// <summary>Whether this folder, which has the newer log, belongs to a different history than the other.</summary>
     /// <exception cref="IOException">The log can't be read.</exception>
-    public bool IsApartFrom(SurvivingFolder other)
+    public bool DivergesFrom(SurvivingFolder other)
     {
         if (Lineage.HasWrites || !other.Lineage.HasWrites)
         {
@@ -100,7 +100,7 @@ internal sealed record SurvivingFolder(string Path)
             && EntryCodec.ReadHeader(entry.Span).Time <= other.Lineage.Earliest);
     }
 
-    private SurvivingFolder With(string fault) => this with { Faults = Faults.Add(fault) };
+    private SurvivingFolder WithProblem(string problem) => this with { Problems = Problems.Add(problem) };
 
     private SurvivingFolder ReadIdentity()
     {
@@ -108,20 +108,20 @@ internal sealed record SurvivingFolder(string Path)
         var identity = File.Exists(file) ? NodeIdentity.Read(File.ReadAllBytes(file)) : null;
         return identity is { Format: NodeIdentity.CurrentFormat }
             ? this with { Identity = identity }
-            : With(identity is null ? $"its {IdentityName} is missing or damaged" : $"its {IdentityName} is of format {identity.Format}");
+            : WithProblem(identity is null ? $"its {IdentityName} is missing or damaged" : $"its {IdentityName} is of format {identity.Format}");
     }
 
     private SurvivingFolder ReadLog()
     {
-        if (LogTool.LogLocation.Find(Path, out var fault) is not { } place)
+        if (LogTool.LogLocation.Find(Path, out var problem) is not { } location)
         {
-            return With(fault!);
+            return WithProblem(problem!);
         }
 
-        var log = Verification.Of(place);
+        var log = Verification.Of(location);
         var found = this with { Term = log.VoteTerm ?? 0, Last = new LogPlace(log.Last.Index, log.Last.Term) };
-        found = log.VoteTerm is null ? found.With("it has no vote file") : found;
-        return log.FirstDamage is { } damage ? found.With($"its log is damaged: {damage}") : found;
+        found = log.VoteTerm is null ? found.WithProblem("it has no vote file") : found;
+        return log.FirstDamage is { } damage ? found.WithProblem($"its log is damaged: {damage}") : found;
     }
 
     private SurvivingFolder ReadRows()
@@ -130,7 +130,7 @@ internal sealed record SurvivingFolder(string Path)
         var found = this with { Pointer = pointer };
         if (pointer.Phase is RebuildPhase.Clearing or RebuildPhase.Noted)
         {
-            return found.With($"its node found it damaged: {pointer.Reason}");
+            return found.WithProblem($"its node found it damaged: {pointer.Reason}");
         }
 
         StoreSurvey rows;
@@ -140,7 +140,7 @@ internal sealed record SurvivingFolder(string Path)
         }
         catch (StorageException damaged)
         {
-            return found.With($"its rows are damaged: {damaged.Reason}");
+            return found.WithProblem($"its rows are damaged: {damaged.Reason}");
         }
 
         // A snapshot installation was interrupted, so the rows are ahead of the log. The next start finishes it.
@@ -148,7 +148,7 @@ internal sealed record SurvivingFolder(string Path)
         var lineage = new Lineage(FirstWrite.TimeIn(LocalDisk.Instance, Path), rows.Position.Time);
         found = found with { Rows = rows, Last = last, Lineage = lineage };
         return rows.Position.Index > last.Index
-            ? found.With($"its rows stand at entry {rows.Position.Index}, and its log ends at {last.Index}: the log lost its end")
+            ? found.WithProblem($"its rows stand at entry {rows.Position.Index}, and its log ends at {last.Index}: the log lost its end")
             : found;
     }
 
@@ -157,9 +157,9 @@ internal sealed record SurvivingFolder(string Path)
         var known = ConfigurationStore.Open(LocalDisk.Instance, Path, static (_, _) => { }).Last?.Configuration;
         if (known is null && Identity is { } identity)
         {
-            var fault = default(string);
-            var initial = MemberList.Read(string.Join(',', identity.Members), wrong => fault = wrong);
-            return fault is null ? this with { Members = ClusterConfiguration.Initial(initial) } : With($"its members can't be read: {fault}");
+            var problem = default(string);
+            var initial = MemberList.Read(string.Join(',', identity.Members), wrong => problem = wrong);
+            return problem is null ? this with { Members = ClusterConfiguration.Initial(initial) } : WithProblem($"its members can't be read: {problem}");
         }
 
         return this with { Members = known };

@@ -20,9 +20,9 @@ internal static class VerifiedBackup
     /// <exception cref="StorageException">Something is damaged, or the disk failed.</exception>
     public static int Run(IReadOnlyList<string> files, bool isQuick, string? scratch, bool asJson, TextWriter output)
     {
-        if (files.Count == 1 && Alone(files[0]) is { } increment)
+        if (files.Count == 1 && VerifyIfIncrement(files[0]) is { } increment)
         {
-            Say(asJson, output, [files[0]], [increment], survey: null);
+            Print(asJson, output, [files[0]], [increment], survey: null);
             return ExitCode.Ok;
         }
 
@@ -30,7 +30,7 @@ internal static class VerifiedBackup
         if (isQuick)
         {
             chain.CheckBytes();
-            Say(asJson, output, chain.Files, chain.Headers, survey: null);
+            Print(asJson, output, chain.Files, chain.Headers, survey: null);
             return ExitCode.Ok;
         }
 
@@ -46,12 +46,12 @@ internal static class VerifiedBackup
                         + $"revision {chain.Headers[^1].Revision} with {chain.Headers[^1].StateHash}");
             }
 
-            var leaderless = RestoredCopies.Gather(chain, folder, upTo: null);
+            var leaderless = RestoredReplicas.Gather(chain, folder, upTo: null);
             survey = survey with
             {
                 Tables = [.. survey.Tables, .. leaderless.Select(table => new TableRows(table.Name, table.Rows))],
             };
-            Say(asJson, output, chain.Files, chain.Headers, survey);
+            Print(asJson, output, chain.Files, chain.Headers, survey);
             return ExitCode.Ok;
         }
         finally
@@ -64,7 +64,7 @@ internal static class VerifiedBackup
     }
 
     /// <summary>Prints which backup each table without a leader comes from.</summary>
-    public static void Say(TextWriter output, IReadOnlyList<RestoredTable> leaderless)
+    public static void Print(TextWriter output, IReadOnlyList<RestoredTable> leaderless)
     {
         foreach (var table in leaderless.Where(table => table.File is not null))
         {
@@ -95,7 +95,7 @@ internal static class VerifiedBackup
     /// <summary>
     /// If the file is an increment, verifies its checksums and returns its header; otherwise returns null.
     /// </summary>
-    private static BackupHeader? Alone(string file)
+    private static BackupHeader? VerifyIfIncrement(string file)
     {
         using var reader = BackupReader.Open(file);
         if (!reader.Header.IsIncrement)
@@ -107,7 +107,7 @@ internal static class VerifiedBackup
         return reader.Header;
     }
 
-    private static void Say(
+    private static void Print(
         bool asJson, TextWriter output, IReadOnlyList<string> files, IReadOnlyList<BackupHeader> headers, StoreSurvey? survey)
     {
         if (asJson)
@@ -118,7 +118,7 @@ internal static class VerifiedBackup
 
         for (var at = 0; at < files.Count; at++)
         {
-            Say(output, files[at], headers[at]);
+            Print(output, files[at], headers[at]);
         }
 
         if (survey is not null)
@@ -130,7 +130,7 @@ internal static class VerifiedBackup
         output.WriteLine(survey is null ? "sound, by its checksums" : "sound: every row was read, and the state hash is the one specified");
     }
 
-    private static void Say(TextWriter output, string file, BackupHeader header)
+    private static void Print(TextWriter output, string file, BackupHeader header)
     {
         var hash = header.StateHash;
         output.WriteLine($"backup     {file}, {new FileInfo(file).Length} bytes");
@@ -141,7 +141,7 @@ internal static class VerifiedBackup
             _ when header.Since == header.Revision => $"increment: no revision behind {header.Since}",
             _ => $"increment: revisions {header.Since + 1} to {header.Revision}",
         };
-        output.WriteLine($"kind       {kind}{(header.HasCopies ? "; all rows of the tables without a leader" : "")}");
+        output.WriteLine($"kind       {kind}{(header.HasReplicas ? "; all rows of the tables without a leader" : "")}");
         output.WriteLine($"of         cluster {header.Cluster}, {header.ClusterId}, epoch {header.Epoch}");
         output.WriteLine(string.Create(
             CultureInfo.InvariantCulture,

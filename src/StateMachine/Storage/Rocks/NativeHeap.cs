@@ -12,19 +12,19 @@ internal static partial class NativeHeap
     private const long LittleMemory = 2L << 30;
 
     /// <summary>Whether the process has so little memory that saving it matters more than speed.</summary>
-    public static bool IsShort => MemoryPlan.OfProcess.Heap <= LittleMemory;
+    public static bool IsMemoryShort => MemoryPlan.OfProcess.Heap <= LittleMemory;
 
     /// <summary>
     /// If memory is short, makes large blocks return to the system when they are freed. By default glibc keeps them for
     /// each thread, which is a little faster but takes hundreds of MiB with large rows.
     /// </summary>
-    public static void Tune() => WhereShort(static () => SetOption(MapThreshold, 256 << 10));
+    public static void Tune() => CallIfMemoryShort(static () => SetOption(MapThreshold, 256 << 10));
 
     /// <summary>
     /// If memory is short, returns free pages to the system. Otherwise each glibc arena would keep as many as the block
     /// cache once used there.
     /// </summary>
-    public static void Trim() => WhereShort(static () => TrimArenas(0));
+    public static void Trim() => CallIfMemoryShort(static () => TrimArenas(0));
 
     /// <summary>The resident bytes of the process that are not backed by files; 0 if unknown.</summary>
     public static long ReadResident()
@@ -43,9 +43,9 @@ internal static partial class NativeHeap
         static long Pages(string text) => long.Parse(text, CultureInfo.InvariantCulture);
     }
 
-    private static void WhereShort(Func<int> call)
+    private static void CallIfMemoryShort(Func<int> call)
     {
-        if (!OperatingSystem.IsLinux() || !IsShort)
+        if (!OperatingSystem.IsLinux() || !IsMemoryShort)
         {
             return;
         }

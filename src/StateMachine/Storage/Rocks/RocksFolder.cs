@@ -158,14 +158,14 @@ var valueText = Marshal.StringToCoTaskMemUTF8(value);
     /// <param name="isExclusive">Whether no other rewrite runs meanwhile.</param>
     /// <param name="first">The first key of the range to rewrite; empty for no bound.</param>
     /// <param name="last">The last one; empty for no bound.</param>
-    /// <param name="sparesLowest">Whether to skip files of the lowest level that no newer file overlaps.</param>
+    /// <param name="skipLowestLevel">Whether to skip files of the lowest level that no newer file overlaps.</param>
     public void Rewrite(
         nint family, bool isExclusive, ReadOnlySpan<byte> first = default, ReadOnlySpan<byte> last = default,
-        bool sparesLowest = false)
+        bool skipLowestLevel = false)
     {
         var options = RocksApi.rocksdb_compactoptions_create();
         RocksApi.rocksdb_compactoptions_set_bottommost_level_compaction(
-            options, sparesLowest ? UpperLevels : AllLevels);
+            options, skipLowestLevel ? UpperLevels : AllLevels);
         RocksApi.rocksdb_compactoptions_set_exclusive_manual_compaction(options, isExclusive ? (byte)1 : (byte)0);
         fixed (byte* from = first, to = last)
         {

@@ -6,7 +6,7 @@ namespace RaftCluster.StateMachine.Storage.Rocks;
 /// <summary>Finds RocksDB's native library: the one for glibc, or the one for musl where that can't be loaded.</summary>
 internal static class RocksLibrary
 {
-    private static readonly Lazy<bool> _known = new(() =>
+    private static readonly Lazy<bool> _initialized = new(() =>
     {
         NativeLibrary.SetDllImportResolver(typeof(RocksApi).Assembly, Resolve);
         NativeHeap.Tune();
@@ -14,7 +14,7 @@ internal static class RocksLibrary
     });
 
     /// <summary>Must be called before any function of <see cref="RocksApi"/>.</summary>
-    public static void MakeKnown() => _ = _known.Value;
+    public static void Initialize() => _ = _initialized.Value;
 
     /// <summary>Loads it now, if it is there. The first use reports a library that is missing.</summary>
     public static void Load() => _ = Resolve(RocksApi.Library, typeof(RocksApi).Assembly, path: null);

@@ -11,7 +11,7 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// <param name="Head">The write's metadata, such as its expiry.</param>
 /// <param name="Seen">The writes that it was built on. Whatever they added and the columns lack was removed.</param>
 /// <param name="Columns">The columns.</param>
-internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, Seen Seen, Columns Columns)
+internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVector Seen, Columns Columns)
 {
     /// <summary>The columns that result from joining some branches.</summary>
     public static Columns Join(ImmutableArray<Branch> branches)
@@ -29,7 +29,7 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, Seen Seen,
             {
                 MergedColumn.Sum =>
                     all.Select(static one => one.Column).OfType<MergedColumn.Sum>().Aggregate(SumParts.Join),
-                MergedColumn.Many many => JoinItems(many.IsMap, all),
+                MergedColumn.Many collection => JoinItems(collection.IsMap, all),
                 _ => JoinLatest(all),
             };
             if (column is not null)
@@ -62,17 +62,17 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, Seen Seen,
     /// A column has several forms if it was re-added with another rule while a writer still had the old one. The form
     /// with the latest write that the others had not seen wins.
     /// </summary>
-    private static MergedColumn? ChooseForm(List<(Seen Seen, MergedColumn? Column)> all)
+    private static MergedColumn? ChooseForm(List<(VersionVector Seen, MergedColumn? Column)> all)
     {
-        var having = all.FindAll(static one => one.Column is not null);
-        return having.MaxBy(one => (
-            having.Where(other => other.Column!.Rank != one.Column!.Rank)
+        var present = all.FindAll(static one => one.Column is not null);
+        return present.MaxBy(one => (
+            present.Where(other => other.Column!.Rank != one.Column!.Rank)
                 .Select(other => one.Column!.LatestUnseen(one.Seen, other.Seen)).DefaultIfEmpty().Max(),
             one.Column!.Rank)).Column;
     }
 
     /// <summary>The latest value that no branch has replaced or removed.</summary>
-    private static MergedColumn.Latest? JoinLatest(List<(Seen Seen, MergedColumn? Column)> all) => all
+    private static MergedColumn.Latest? JoinLatest(List<(VersionVector Seen, MergedColumn? Column)> all) => all
         .Select(static one => one.Column)
         .OfType<MergedColumn.Latest>()
         .Where(value => all.TrueForAll(
@@ -80,21 +80,21 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, Seen Seen,
         .MaxBy(static value => value.Stamp);
 
     /// <summary>The writes of the items that no branch has removed.</summary>
-    private static MergedColumn.Many JoinItems(bool isMap, List<(Seen Seen, MergedColumn? Column)> all)
+    private static MergedColumn.Many JoinItems(bool isMap, List<(VersionVector Seen, MergedColumn? Column)> all)
     {
-        var having = all
+        var present = all
             .Where(one => (one.Column as MergedColumn.Many)?.IsMap == isMap)
             .Select(static one => (one.Seen, Items: new ItemIndex((MergedColumn.Many)one.Column!)))
             .ToList();
         var joined = new ItemIndex(MergedColumn.Many.None(isMap));
-        foreach (var (identity, item) in having.SelectMany(static one => one.Items.All))
+        foreach (var (identity, item) in present.SelectMany(static one => one.Items.All))
         {
-            foreach (var (stamp, says) in item.Writes)
+            foreach (var (stamp, value) in item.Writes)
             {
-                if (having.TrueForAll(
+                if (present.TrueForAll(
                     other => !other.Seen.Has(stamp) || other.Items.Find(identity)?.Writes.ContainsKey(stamp) == true))
                 {
-                    joined.Add(identity, item.Text, stamp, says);
+                    joined.Add(identity, item.Text, stamp, value);
                 }
             }
         }

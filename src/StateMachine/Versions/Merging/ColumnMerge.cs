@@ -33,9 +33,9 @@ internal readonly record struct ColumnMerge(ReadOnlyMemory<byte> From, ReadOnlyM
             case ColumnRule.Map:
                 return TryMergeMembers(current, out merged);
             default:
-                var isThere = JsonMembers.AreSame(current, To);
-                merged = isThere ? current : To;
-                return isThere || Wins || JsonMembers.AreSame(current, From);
+                var isAlreadySet = JsonMembers.AreSame(current, To);
+                merged = isAlreadySet ? current : To;
+                return isAlreadySet || Wins || JsonMembers.AreSame(current, From);
         }
     }
 
@@ -72,8 +72,8 @@ internal readonly record struct ColumnMerge(ReadOnlyMemory<byte> From, ReadOnlyM
             return true;
         }
 
-        var taken = NumberOf(From.IsEmpty ? [] : MergedColumn.Sum.Negative(From.Span));
-        if (!NumberOf(To.Span).TryAdd(taken, out var change)
+        var negatedFrom = NumberOf(From.IsEmpty ? [] : MergedColumn.Sum.Negative(From.Span));
+        if (!NumberOf(To.Span).TryAdd(negatedFrom, out var change)
             || !NumberOf(current.Span).TryAdd(NumberOf(change), out var sum))
         {
             return false;
@@ -87,9 +87,9 @@ internal readonly record struct ColumnMerge(ReadOnlyMemory<byte> From, ReadOnlyM
     {
         var from = ElementsOf(From);
 var to = ElementsOf(To);
-var there = ElementsOf(current);
-        var kept = there.Where(element => to.ContainsKey(element.Key) || !from.ContainsKey(element.Key));
-        var added = to.Where(element => !from.ContainsKey(element.Key) && !there.ContainsKey(element.Key));
+var existing = ElementsOf(current);
+        var kept = existing.Where(element => to.ContainsKey(element.Key) || !from.ContainsKey(element.Key));
+        var added = to.Where(element => !from.ContainsKey(element.Key) && !existing.ContainsKey(element.Key));
         return Encoding.UTF8.GetBytes($"[{string.Join(',', kept.Concat(added).Select(static one => one.Value))}]");
     }
 

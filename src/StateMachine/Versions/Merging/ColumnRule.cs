@@ -38,7 +38,7 @@ public static class ColumnRules
     };
 
     /// <summary>Whether a JSON value has the type that the rule needs.</summary>
-    internal static bool Takes(this ColumnRule rule, ReadOnlySpan<byte> json) => rule switch
+    internal static bool Accepts(this ColumnRule rule, ReadOnlySpan<byte> json) => rule switch
     {
         ColumnRule.Sum => json is [(byte)'-' or (>= (byte)'0' and <= (byte)'9'), ..],
         ColumnRule.Set => json is [(byte)'[', ..],

@@ -46,19 +46,19 @@ internal sealed class ItemIndex
     public Item? Find(string identity) => _items.GetValueOrDefault(identity);
 
     /// <summary>Adds a write to the item's others. Of several spellings, all replicas keep the same one.</summary>
-    public void Add(string identity, string text, in Stamp stamp, ReadOnlyMemory<byte> says)
+    public void Add(string identity, string text, in Stamp stamp, ReadOnlyMemory<byte> memberValue)
     {
         var known = Find(identity) ?? new Item(text, _none);
         _items[identity] = new Item(
-            string.CompareOrdinal(known.Text, text) < 0 ? known.Text : text, known.Writes.SetItem(stamp, says));
+            string.CompareOrdinal(known.Text, text) < 0 ? known.Text : text, known.Writes.SetItem(stamp, memberValue));
     }
 
     /// <summary>Replaces the item's writes by one.</summary>
-    public void Set(string identity, string text, in Stamp stamp, ReadOnlyMemory<byte> says) =>
-        _items[identity] = new Item(Find(identity)?.Text ?? text, _none.SetItem(stamp, says));
+    public void Set(string identity, string text, in Stamp stamp, ReadOnlyMemory<byte> memberValue) =>
+        _items[identity] = new Item(Find(identity)?.Text ?? text, _none.SetItem(stamp, memberValue));
 
     /// <summary>Removes those writes of an item that <paramref name="seen"/> covers; all of them for null.</summary>
-    public void Remove(string identity, Seen? seen = null)
+    public void Remove(string identity, VersionVector? seen = null)
     {
         if (_items.Remove(identity, out var item) && seen is not null
             && item.Writes.RemoveRange(item.Writes.Keys.Where(stamp => seen.Has(stamp))) is { IsEmpty: false } left)

@@ -72,7 +72,7 @@ internal static class JsonIdentity
             case JsonValueKind.String when BytesOf(value).Contains((byte)'\\'):
                 return text.Append(Quote(value.GetString()!));
             case JsonValueKind.Number when DecimalText.TryParse(BytesOf(value), out var number):
-                return text.Append(number.Identity());
+                return text.Append(number.CanonicalText());
             default:
                 return text.Append(value.GetRawText());
         }

@@ -24,11 +24,11 @@ internal abstract record MergedColumn
     /// The value that reads return for a column: the stored one, or the table's value for older rows if none fits the
     /// rule; null for none.
     /// </summary>
-    public static ReadOnlyMemory<byte>? Shown(
+    public static ReadOnlyMemory<byte>? VisibleValue(
         IReadOnlyDictionary<string, MergedColumn> columns, IReadOnlyDictionary<string, ColumnForm> forms, string name)
     {
         var value = columns.GetValueOrDefault(name)?.Value;
-        if (!forms.TryGetValue(name, out var form) || (value is { } json && form.Rule.Takes(json.Span)))
+        if (!forms.TryGetValue(name, out var form) || (value is { } json && form.Rule.Accepts(json.Span)))
         {
             return value;
         }
@@ -41,11 +41,11 @@ internal abstract record MergedColumn
     /// <param name="seen">The first replica's version vector.</param>
     /// <param name="other">The second state; null if that replica has not written the column.</param>
     /// <param name="seenThere">The second replica's version vector.</param>
-    public static MergedColumn Merge(MergedColumn? one, Seen seen, MergedColumn? other, Seen seenThere) =>
+    public static MergedColumn Merge(MergedColumn? one, VersionVector seen, MergedColumn? other, VersionVector seenThere) =>
         one is null || other?.Rank > one.Rank ? other!.Merge(null, seenThere, seen)
         : one.Merge(other?.Rank == one.Rank ? other : null, seen, seenThere);
 
-    private protected abstract MergedColumn Merge(MergedColumn? other, Seen mine, Seen theirs);
+    private protected abstract MergedColumn Merge(MergedColumn? other, VersionVector mine, VersionVector theirs);
 
     /// <summary>A register in which the latest value wins.</summary>
     /// <param name="Stamp">When it was written.</param>
@@ -56,8 +56,8 @@ internal abstract record MergedColumn
 
         internal override int Rank => 0;
 
-        private protected override MergedColumn Merge(MergedColumn? other, Seen mine, Seen theirs) =>
-            other is Latest its && its.CompareTo(this) > 0 ? its : this;
+        private protected override MergedColumn Merge(MergedColumn? other, VersionVector mine, VersionVector theirs) =>
+            other is Latest theirState && theirState.CompareTo(this) > 0 ? theirState : this;
 
         private int CompareTo(Latest other) => Stamp != other.Stamp ? Stamp.CompareTo(other.Stamp)
             : (Json ?? default).Span.SequenceCompareTo((other.Json ?? default).Span);
@@ -70,9 +70,9 @@ internal abstract record MergedColumn
         /// <summary>
         /// Parts may have more digits than their sum. No realistic number of writes fills the extra digits.
         /// </summary>
-        private const int MostWholeOfPart = DecimalText.MaximumDigits + 30;
+        private const int MaxIntegerDigitsOfPart = DecimalText.MaximumDigits + 30;
 
-        public override ReadOnlyMemory<byte>? Value => this.Show();
+        public override ReadOnlyMemory<byte>? Value => this.Format();
 
         internal override int Rank => 1;
 
@@ -85,15 +85,15 @@ internal abstract record MergedColumn
             return new Sum(Parts.SetItem(stamp.Origin, (stamp.Number, Encoding.ASCII.GetString(Add(Add(Encoding.ASCII.GetBytes(part), value), Negative(Total()))))));
         }
 
-        private protected override MergedColumn Merge(MergedColumn? other, Seen mine, Seen theirs)
+        private protected override MergedColumn Merge(MergedColumn? other, VersionVector mine, VersionVector theirs)
         {
-            if (other is not Sum its)
+            if (other is not Sum theirState)
             {
                 return this;
             }
 
             var parts = Parts;
-            foreach (var (origin, part) in its.Parts)
+            foreach (var (origin, part) in theirState.Parts)
             {
                 parts = parts.TryGetValue(origin, out var known) && known.Number >= part.Number ? parts : parts.SetItem(origin, part);
             }
@@ -111,7 +111,7 @@ internal abstract record MergedColumn
         /// </summary>
         public static byte[] Add(ReadOnlySpan<byte> one, ReadOnlySpan<byte> other) =>
             DecimalText.TryParse(one, out var left) && DecimalText.TryParse(other, out var right)
-            && left.TryAdd(right, out var sum, MostWholeOfPart)
+            && left.TryAdd(right, out var sum, MaxIntegerDigitsOfPart)
                 ? sum
                 : one.ToArray();
 
@@ -148,32 +148,32 @@ internal abstract record MergedColumn
 
         /// <summary>Returns a copy with exactly these items. Unchanged items keep their writes.</summary>
         /// <param name="items">Each element's JSON, or each member's name and value.</param>
-        /// <param name="wasThere">Whether the row existed, so that its items can stay.</param>
+        /// <param name="rowExisted">Whether the row existed, so that its items can stay.</param>
         /// <param name="stamp">The write.</param>
-        public Many Write(IEnumerable<(string Item, ReadOnlyMemory<byte> Says)> items, bool wasThere, in Stamp stamp)
+        public Many Write(IEnumerable<(string Item, ReadOnlyMemory<byte> Says)> items, bool rowExisted, in Stamp stamp)
         {
             var written = Items.Clear();
-            foreach (var (item, says) in items)
+            foreach (var (item, memberValue) in items)
             {
-                var isSame = wasThere && Items.TryGetValue(item, out var writes) && writes.Last().Value.Span.SequenceEqual(says.Span);
-                written = written.SetItem(item, isSame ? Items[item] : _none.SetItem(stamp, says));
+                var isSame = rowExisted && Items.TryGetValue(item, out var writes) && writes.Last().Value.Span.SequenceEqual(memberValue.Span);
+                written = written.SetItem(item, isSame ? Items[item] : _none.SetItem(stamp, memberValue));
             }
 
             return this with { Items = written };
         }
 
-        private protected override MergedColumn Merge(MergedColumn? other, Seen mine, Seen theirs)
+        private protected override MergedColumn Merge(MergedColumn? other, VersionVector mine, VersionVector theirs)
         {
-            var its = (other as Many)?.Items ?? Items.Clear();
+            var theirState = (other as Many)?.Items ?? Items.Clear();
             var merged = Items.Clear().ToBuilder();
-            foreach (var item in Items.Keys.Union(its.Keys))
+            foreach (var item in Items.Keys.Union(theirState.Keys))
             {
                 var here = Items.GetValueOrDefault(item, _none);
-var there = its.GetValueOrDefault(item, _none);
+var there = theirState.GetValueOrDefault(item, _none);
                 var kept = Dots.Merge([.. here.Keys], mine, [.. there.Keys], theirs);
                 if (!kept.IsEmpty)
                 {
-                    merged[item] = _none.AddRange(kept.Select(dot => KeyValuePair.Create(dot, here.TryGetValue(dot, out var says) ? says : there[dot])));
+                    merged[item] = _none.AddRange(kept.Select(dot => KeyValuePair.Create(dot, here.TryGetValue(dot, out var memberValue) ? memberValue : there[dot])));
                 }
             }
 

@@ -22,7 +22,7 @@ public sealed class MergedEdit
     private readonly Dictionary<string, ItemIndex> _opened = new(StringComparer.Ordinal);
     private readonly Stamp _write;
     private readonly Stamp _stamp;
-    private Seen _seen;
+    private VersionVector _seen;
 
     /// <summary>Starts a write.</summary>
     /// <param name="row">The current row, without what has expired.</param>
@@ -33,17 +33,17 @@ public sealed class MergedEdit
         _row = row;
 _write = stamp;
 _forms = forms;
-        _seen = row.IsThere ? row.SeenByWrites : row.Seen;
+        _seen = row.Exists ? row.SeenByWrites : row.Seen;
         _stamp = Stamp.At(stamp.Time, WriterOf(stamp.Origin));
         _seen = _seen.With(_stamp);
-        _columns = (row.IsThere ? row.Columns : MergedRow.None.Columns).ToBuilder();
-        if (!row.IsThere && !row.Seen.Origins.IsEmpty)
+        _columns = (row.Exists ? row.Columns : MergedRow.None.Columns).ToBuilder();
+        if (!row.Exists && !row.Seen.Origins.IsEmpty)
         {
-            TakeBackRemoved();
+            CancelRemovedValues();
         }
         else
         {
-            TakeOverReturned();
+            ConvertReaddedColumns();
         }
     }
 
@@ -62,18 +62,18 @@ _forms = forms;
     /// </param>
     public void Put(ReadOnlyMemory<byte> json, ReadContext? read = null)
     {
-        read = _row.IsThere && read is { IsWhole: true } ? read : null;
-        var stated = new HashSet<string>(StringComparer.Ordinal);
+        read = _row.Exists && read is { HasCells: true } ? read : null;
+        var specified = new HashSet<string>(StringComparer.Ordinal);
         using var row = JsonIdentity.Parse(json);
         foreach (var member in row.RootElement.ValueKind == JsonValueKind.Object
             ? row.RootElement.EnumerateObject()
             : [])
         {
-            stated.Add(member.Name);
-            Set(member.Name, member.Value, read, isMeant: false);
+            specified.Add(member.Name);
+            Set(member.Name, member.Value, read, isExplicit: false);
         }
 
-        foreach (var (name, column) in _columns.Where(column => !stated.Contains(column.Key)).ToList())
+        foreach (var (name, column) in _columns.Where(column => !specified.Contains(column.Key)).ToList())
         {
             if (read is null || (column is MergedColumn.Latest latest && read.Seen.Has(latest.Stamp)))
             {
@@ -86,7 +86,7 @@ _forms = forms;
     /// Creates a missing row from its defaults. They count once, however many writers create the row.
     /// </summary>
     /// <param name="json">The row, a JSON object.</param>
-    public void Begin(ReadOnlyMemory<byte> json)
+    public void CreateFromDefaults(ReadOnlyMemory<byte> json)
     {
         using var row = JsonIdentity.Parse(json);
         foreach (var member in row.RootElement.EnumerateObject())
@@ -97,15 +97,15 @@ var value = member.Value;
             switch (RuleOf(name).For(value))
             {
                 case ColumnRule.Sum:
-                    _columns[name] = SumOf(name).From(JsonIdentity.BytesOf(value))
-                        .SpelledAs(JsonIdentity.BytesOf(value), _stamp);
+                    _columns[name] = SumOf(name).WithDefaultBase(JsonIdentity.BytesOf(value))
+                        .WithScaleOf(JsonIdentity.BytesOf(value), _stamp);
                     break;
                 case ColumnRule.Newest when isFirst:
                     _columns[name] = new MergedColumn.Latest(
                         Stamp.At(BeforeWrites, _stamp.Origin), JsonIdentity.BytesOf(value).ToArray());
                     break;
                 default:
-                    Set(name, value, read: null, isMeant: true);
+                    Set(name, value, read: null, isExplicit: true);
                     break;
             }
         }
@@ -126,7 +126,7 @@ var value = member.Value;
             }
             else if (value.ValueKind != JsonValueKind.Object)
             {
-                Set(name, value, read: null, isMeant: true);
+                Set(name, value, read: null, isExplicit: true);
             }
             else if (RuleOf(name) == ColumnRule.Map)
             {
@@ -134,7 +134,7 @@ var value = member.Value;
             }
             else
             {
-                _columns[name] = new MergedColumn.Latest(_stamp, Patched(Shown(name), value));
+                _columns[name] = new MergedColumn.Latest(_stamp, Patched(VisibleValue(name), value));
             }
         }
     }
@@ -144,9 +144,9 @@ var value = member.Value;
     public ReadOnlyMemory<byte> Add(string column, ReadOnlySpan<byte> amount)
     {
         var sum = SumOf(column).Plus(amount, _stamp);
-        HasOverflowed |= !SumParts.Takes(sum.Total());
+        HasOverflowed |= !SumParts.IsWithinLimits(sum.Total());
         _columns[column] = sum;
-        return sum.Show();
+        return sum.Format();
     }
 
     /// <summary>Adds an element to a set. It survives a concurrent removal.</summary>
@@ -185,7 +185,7 @@ var value = member.Value;
             {
                 MergedColumn.Latest { Json: not null } => new MergedColumn.Latest(_stamp, null),
                 MergedColumn.Sum sum => sum.Cleared(_seen),
-                MergedColumn.Many many => MergedColumn.Many.None(many.IsMap),
+                MergedColumn.Many collection => MergedColumn.Many.None(collection.IsMap),
                 _ => column,
             };
         }
@@ -232,14 +232,14 @@ var value = member.Value;
     /// <summary>
     /// A recreated row cancels all values of the old one, also for an update that survives the delete.
     /// </summary>
-    private void TakeBackRemoved()
+    private void CancelRemovedValues()
     {
         foreach (var (name, form) in _forms)
         {
             var removed = _row.Sums.GetValueOrDefault(name) as MergedColumn.Sum ?? SumParts.None;
             if (form.Rule == ColumnRule.Sum)
             {
-                _columns[name] = (form.Earlier.IsEmpty ? removed : removed.From("0"u8)).Cleared(_seen);
+                _columns[name] = (form.Earlier.IsEmpty ? removed : removed.WithDefaultBase("0"u8)).Cleared(_seen);
             }
             else if (form is { Rule: ColumnRule.Set or ColumnRule.Map, Earlier.Length: > 2 })
             {
@@ -252,34 +252,34 @@ var value = member.Value;
     /// Converts the columns that were re-added with another rule. It covers all columns, even those that the write
     /// leaves alone, because one of two different forms is lost in a merge.
     /// </summary>
-    private void TakeOverReturned()
+    private void ConvertReaddedColumns()
     {
         foreach (var (name, column) in _row.Columns)
         {
-            if (!_forms.TryGetValue(name, out var form) || column.IsKeptBy(form.Rule))
+            if (!_forms.TryGetValue(name, out var form) || column.HasFormOf(form.Rule))
             {
                 continue;
             }
 
             _columns.Remove(name);
-            if (column.As(form.Rule, SeedOf(name)) is { } taken)
+            if (column.ConvertTo(form.Rule, SeedOf(name)) is { } converted)
             {
-                _columns[name] = taken;
-                _seen = taken is MergedColumn.Latest ? _seen.With(SeedOf(name)) : _seen;
+                _columns[name] = converted;
+                _seen = converted is MergedColumn.Latest ? _seen.With(SeedOf(name)) : _seen;
             }
         }
     }
 
     private ColumnRule RuleOf(string name) => _forms.GetValueOrDefault(name).Rule;
 
-    private ReadOnlyMemory<byte>? Shown(string name) => MergedColumn.Shown(_columns, _forms, name);
+    private ReadOnlyMemory<byte>? VisibleValue(string name) => MergedColumn.VisibleValue(_columns, _forms, name);
 
     /// <summary>The value that the row shows in a column that it lacks; empty for none.</summary>
     private ReadOnlyMemory<byte> EarlierOf(string name) =>
-        _row.IsThere ? _forms.GetValueOrDefault(name).Earlier : default;
+        _row.Exists ? _forms.GetValueOrDefault(name).Earlier : default;
 
     private MergedColumn.Sum SumOf(string name) => _columns.GetValueOrDefault(name) as MergedColumn.Sum
-        ?? (EarlierOf(name) is { IsEmpty: false } earlier ? SumParts.None.From(earlier.Span) : SumParts.None);
+        ?? (EarlierOf(name) is { IsEmpty: false } earlier ? SumParts.None.WithDefaultBase(earlier.Span) : SumParts.None);
 
     private ItemIndex Open(string name)
     {
@@ -289,15 +289,15 @@ var value = member.Value;
         }
 
         var isMap = RuleOf(name) == ColumnRule.Map;
-        var kept = _columns.GetValueOrDefault(name) is MergedColumn.Many many && many.IsMap == isMap ? many : null;
+        var kept = _columns.GetValueOrDefault(name) is MergedColumn.Many collection && collection.IsMap == isMap ? collection : null;
         _opened[name] = items = new ItemIndex(kept ?? MergedColumn.Many.None(isMap));
         if (kept is null && EarlierOf(name) is { Length: > 2 } earlier)
         {
             _seen = _seen.With(SeedOf(name));
             using var value = JsonIdentity.Parse(earlier);
-            foreach (var (identity, text, says) in ItemIndex.ItemsOf(value.RootElement))
+            foreach (var (identity, text, memberValue) in ItemIndex.ItemsOf(value.RootElement))
             {
-                items.Set(identity, text, SeedOf(name), says);
+                items.Set(identity, text, SeedOf(name), memberValue);
             }
         }
 
@@ -305,9 +305,9 @@ var value = member.Value;
     }
 
     /// <summary>
-    /// Sets a column. With <paramref name="isMeant"/>, the value counts as written even if it is unchanged.
+    /// Sets a column. With <paramref name="isExplicit"/>, the value counts as written even if it is unchanged.
     /// </summary>
-    private void Set(string name, JsonElement value, ReadContext? read, bool isMeant)
+    private void Set(string name, JsonElement value, ReadContext? read, bool isExplicit)
     {
         switch (RuleOf(name).For(value))
         {
@@ -320,8 +320,8 @@ var value = member.Value;
             default:
                 var json = JsonIdentity.BytesOf(value).ToArray();
                 var isSame = read?.Has(name, "", JsonIdentity.Of(value))
-                    ?? (_row.IsThere && Shown(name) is { } shown && JsonIdentity.AreSame(shown, json));
-                if (isMeant || !isSame)
+                    ?? (_row.Exists && VisibleValue(name) is { } visible && JsonIdentity.AreSame(visible, json));
+                if (isExplicit || !isSame)
                 {
                     _columns[name] = new MergedColumn.Latest(_stamp, json);
                 }
@@ -333,34 +333,34 @@ var value = member.Value;
     private void SetSum(string name, ReadOnlySpan<byte> value, ReadContext? read)
     {
         var sum = SumOf(name);
-        var isCurrent = read is null || read.SumOf(name).SequenceEqual(sum.Show().Span);
+        var isCurrent = read is null || read.SumOf(name).SequenceEqual(sum.Format().Span);
         var change = Minus(value, isCurrent ? sum.Total() : read!.SumOf(name));
-        if (SumParts.Takes(value) && !IsZero(change))
+        if (SumParts.IsWithinLimits(value) && !IsZero(change))
         {
             sum = AssignsSums ? sum.Assigned(value, _seen, _stamp) : sum.Plus(change, _stamp);
         }
 
-        _columns[name] = sum.SpelledAs(value, _stamp);
+        _columns[name] = sum.WithScaleOf(value, _stamp);
     }
 
     private void SetItems(string name, JsonElement value, ReadContext? read)
     {
         var items = Open(name);
-var stated = new HashSet<string>(StringComparer.Ordinal);
-        foreach (var (identity, text, says) in ItemIndex.ItemsOf(value))
+var specified = new HashSet<string>(StringComparer.Ordinal);
+        foreach (var (identity, text, memberValue) in ItemIndex.ItemsOf(value))
         {
-            stated.Add(identity);
-            var isSame = read?.Has(name, identity, says.IsEmpty ? "" : JsonIdentity.Of(says))
-                ?? (items.Find(identity) is { } known && JsonIdentity.AreSame(known.Writes.Last().Value, says));
+            specified.Add(identity);
+            var isSame = read?.Has(name, identity, memberValue.IsEmpty ? "" : JsonIdentity.Of(memberValue))
+                ?? (items.Find(identity) is { } known && JsonIdentity.AreSame(known.Writes.Last().Value, memberValue));
             if (!isSame)
             {
-                items.Set(identity, text, _stamp, says);
+                items.Set(identity, text, _stamp, memberValue);
             }
         }
 
         // A client that read a row from before the column was added has seen its default.
         var seen = read is { Seen.Origins.IsEmpty: false } ? read.Seen.With(SeedOf(name)) : read?.Seen;
-        foreach (var identity in items.All.Keys.Where(identity => !stated.Contains(identity)).ToList())
+        foreach (var identity in items.All.Keys.Where(identity => !specified.Contains(identity)).ToList())
         {
             items.Remove(identity, seen);
         }

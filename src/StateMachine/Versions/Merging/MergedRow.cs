@@ -24,7 +24,7 @@ public sealed class MergedRow
     private ImmutableSortedDictionary<string, MergedColumn>? _sums;
 
     internal MergedRow(
-        Seen seen, ImmutableArray<Stamp> writes, Stamp last, ReadOnlyMemory<byte> head, ImmutableSortedDictionary<string, MergedColumn> columns) 
+        VersionVector seen, ImmutableArray<Stamp> writes, Stamp last, ReadOnlyMemory<byte> head, ImmutableSortedDictionary<string, MergedColumn> columns) 
 {
 Seen = seen;
 Writes = writes;
@@ -35,10 +35,10 @@ Columns = columns;
 
     /// <summary>A row without any write.</summary>
     public static MergedRow None { get; } =
-        new(Seen.Nothing, [], default, default, ImmutableSortedDictionary.Create<string, MergedColumn>(StringComparer.Ordinal));
+        new(VersionVector.Empty, [], default, default, ImmutableSortedDictionary.Create<string, MergedColumn>(StringComparer.Ordinal));
 
     /// <summary>The version vector of the row's writes.</summary>
-    public Seen Seen { get; }
+    public VersionVector Seen { get; }
 
     /// <summary>The latest write.</summary>
     public Stamp Last { get; }
@@ -53,7 +53,7 @@ Columns = columns;
     internal ImmutableSortedDictionary<string, MergedColumn> Columns { get; }
 
     /// <summary>Whether the row exists.</summary>
-    public bool IsThere => !Writes.IsEmpty;
+    public bool Exists => !Writes.IsEmpty;
 
     /// <summary>How many elements and members its sets and maps have together.</summary>
     public int ItemCount => Columns.Values.Sum(static column => (column as MergedColumn.Many)?.Items.Count ?? 0);
@@ -66,17 +66,17 @@ Columns = columns;
         IsBranched ? _branches : [.. Writes.Select(write => new Branch(write, Head, Seen, Columns))];
 
     /// <summary>The version vector that the row's live writes were built on.</summary>
-    internal Seen SeenByWrites => Branches.Aggregate(Seen.Nothing, static (seen, branch) => seen.With(branch.Seen));
+    internal VersionVector SeenByWrites => Branches.Aggregate(VersionVector.Empty, static (seen, branch) => seen.With(branch.Seen));
 
     /// <summary>All parts of sums that were ever seen, which a recreated row must cancel.</summary>
     internal ImmutableSortedDictionary<string, MergedColumn> Sums => _sums ?? JoinSums(None.Columns, Columns);
 
     /// <summary>The row as a single version, the form that the other conflict rules use.</summary>
-    internal RowVersion Version => IsThere ? new RowVersion(Last, IsDelete: false, (byte[])[.. Head.Span, .. Json()]) : new RowVersion(Last, IsDelete: true, default);
+    internal RowVersion Version => Exists ? new RowVersion(Last, IsDelete: false, (byte[])[.. Head.Span, .. Json()]) : new RowVersion(Last, IsDelete: true, default);
 
     /// <summary>Makes one with branches.</summary>
     internal static MergedRow Of(
-        Seen seen, Stamp last, IEnumerable<Branch> branches, ImmutableSortedDictionary<string, MergedColumn> sums)
+        VersionVector seen, Stamp last, IEnumerable<Branch> branches, ImmutableSortedDictionary<string, MergedColumn> sums)
     {
         ImmutableArray<Branch> sorted = [.. branches.OrderBy(static branch => branch.Stamp)];
         var head = sorted.IsEmpty ? default : sorted[^1].Head;
@@ -96,7 +96,7 @@ Columns = columns;
     /// The head that the form without branches keeps for an update that survives this delete.
     /// </param>
     /// <param name="mayBranch">Whether all readers of the row understand branches.</param>
-    public MergedRow Remove(in Stamp stamp, Seen? seen, ReadOnlyMemory<byte> head, bool mayBranch)
+    public MergedRow Remove(in Stamp stamp, VersionVector? seen, ReadOnlyMemory<byte> head, bool mayBranch)
     {
         var left = Branches.RemoveAll(branch => seen?.Has(branch.Stamp) != false);
         if (mayBranch || IsBranched)
@@ -133,24 +133,24 @@ Columns = columns;
         }
 
         var columns = Columns;
-        var stated = new HashSet<string>(StringComparer.Ordinal);
+        var specified = new HashSet<string>(StringComparer.Ordinal);
         using var row = JsonDocument.Parse(text);
         if (row.RootElement.ValueKind == JsonValueKind.Object)
         {
             foreach (var member in row.RootElement.EnumerateObject())
             {
-                stated.Add(member.Name);
+                specified.Add(member.Name);
                 columns = columns.SetItem(member.Name, Write(columns.GetValueOrDefault(member.Name), member.Value, stamp, (rules ?? _newest).GetValueOrDefault(member.Name)));
             }
         }
 
-        foreach (var (name, column) in Columns.Where(column => !stated.Contains(column.Key)))
+        foreach (var (name, column) in Columns.Where(column => !specified.Contains(column.Key)))
         {
             columns = columns.SetItem(name, column switch
             {
                 MergedColumn.Latest { Json: not null } => new MergedColumn.Latest(stamp, null),
                 MergedColumn.Sum sum => sum.Write("0"u8, stamp),
-                MergedColumn.Many many => many.Write([], IsThere, stamp),
+                MergedColumn.Many collection => collection.Write([], Exists, stamp),
                 _ => column,
             });
         }
@@ -190,7 +190,7 @@ var theirs = other.Branches.ToDictionary(static one => one.Stamp);
     /// <summary>
     /// Whether both have the same values in all columns but sums, which add up when equal rows are merged.
     /// </summary>
-    internal bool IsSameBesideSums(MergedRow other) => Columns.Keys.Union(other.Columns.Keys).All(name =>
+    internal bool IsSameExceptSums(MergedRow other) => Columns.Keys.Union(other.Columns.Keys).All(name =>
     {
         var mine = Columns.GetValueOrDefault(name);
 var theirs = other.Columns.GetValueOrDefault(name);
@@ -242,14 +242,14 @@ var theirs = other.Columns.GetValueOrDefault(name);
                 column is MergedColumn.Sum sum ? sum.Write(text, stamp) : new MergedColumn.Sum(ImmutableSortedDictionary<ulong, (long, string)>.Empty).Write(text, stamp),
             ColumnRule.Set when value.ValueKind == JsonValueKind.Array =>
                 (column as MergedColumn.Many ?? MergedColumn.Many.None(isMap: false)).Write(
-                    value.EnumerateArray().Select(static item => (TextOf(item), ReadOnlyMemory<byte>.Empty)), IsThere, stamp),
+                    value.EnumerateArray().Select(static item => (TextOf(item), ReadOnlyMemory<byte>.Empty)), Exists, stamp),
             ColumnRule.Map when value.ValueKind == JsonValueKind.Object =>
                 (column as MergedColumn.Many ?? MergedColumn.Many.None(isMap: true)).Write(
                     value.EnumerateObject().Select(
                         static item =>
                             (JsonIdentity.Quote(item.Name),
-                                (ReadOnlyMemory<byte>)Encoding.UTF8.GetBytes(TextOf(item.Value)))), IsThere, stamp),
-            _ when IsThere && column is MergedColumn.Latest { Json: { } known } && known.Span.SequenceEqual(text) => column,
+                                (ReadOnlyMemory<byte>)Encoding.UTF8.GetBytes(TextOf(item.Value)))), Exists, stamp),
+            _ when Exists && column is MergedColumn.Latest { Json: { } known } && known.Span.SequenceEqual(text) => column,
             _ => new MergedColumn.Latest(stamp, text.ToArray()),
         };
     }

@@ -56,7 +56,7 @@ internal static class MergedRowCodec
     }
 
     /// <summary>Writes a version vector.</summary>
-    public static void Write(ByteWriter writer, Seen seen)
+    public static void Write(ByteWriter writer, VersionVector seen)
     {
         writer.U16(seen.Origins.Length, Limit);
         foreach (var (origin, number) in seen.Origins)
@@ -78,7 +78,7 @@ internal static class MergedRowCodec
     /// <exception cref="InvariantException">The bytes are damaged, or in an unknown format.</exception>
     public static MergedRow Read(ref SpanReader reader)
     {
-        var seen = ReadSeen(ref reader);
+        var seen = ReadVersionVector(ref reader);
         var writes = new Stamp[reader.U16("write count")];
         for (var at = 0; at < writes.Length; at++)
         {
@@ -92,12 +92,12 @@ internal static class MergedRowCodec
     /// <exception cref="InvariantException">The bytes are damaged, or in an unknown format.</exception>
     public static MergedRow ReadBranched(ref SpanReader reader)
     {
-        var seen = ReadSeen(ref reader);
+        var seen = ReadVersionVector(ref reader);
         var branches = new Branch[reader.U16("branch count")];
         for (var at = 0; at < branches.Length; at++)
         {
             branches[at] = new Branch(
-                ReadStamp(ref reader), ReadHead(ref reader), ReadSeen(ref reader), ReadColumns(ref reader));
+                ReadStamp(ref reader), ReadHead(ref reader), ReadVersionVector(ref reader), ReadColumns(ref reader));
             reader.Require(at == 0 || branches[at].Stamp > branches[at - 1].Stamp, "branches are out of order");
         }
 
@@ -105,7 +105,7 @@ internal static class MergedRowCodec
     }
 
     /// <summary>Reads a version vector.</summary>
-    public static Seen ReadSeen(ref SpanReader reader)
+    public static VersionVector ReadVersionVector(ref SpanReader reader)
     {
         var origins = new (ulong, long)[reader.U16("origin count")];
         for (var at = 0; at < origins.Length; at++)
@@ -113,7 +113,7 @@ internal static class MergedRowCodec
             origins[at] = ((ulong)reader.I64("origin"), reader.I64("number"));
         }
 
-        return Seen.Of(origins);
+        return VersionVector.Of(origins);
     }
 
     private static void Write(ByteWriter writer, Branch branch)
@@ -186,17 +186,17 @@ internal static class MergedRowCodec
                 }
 
                 break;
-            case MergedColumn.Many many:
-                writer.U8(many.IsMap ? MapKind : SetKind);
-                writer.U32((uint)many.Items.Count);
-                foreach (var (item, writes) in many.Items)
+            case MergedColumn.Many collection:
+                writer.U8(collection.IsMap ? MapKind : SetKind);
+                writer.U32((uint)collection.Items.Count);
+                foreach (var (item, writes) in collection.Items)
                 {
                     writer.LongBytes(Encoding.UTF8.GetBytes(item));
                     writer.U16(writes.Count, Limit);
-                    foreach (var (stamp, says) in writes)
+                    foreach (var (stamp, memberValue) in writes)
                     {
                         Write(writer, stamp);
-                        writer.LongBytes(says.Span);
+                        writer.LongBytes(memberValue.Span);
                     }
                 }
 
@@ -228,8 +228,8 @@ internal static class MergedRowCodec
             return new MergedColumn.Sum(parts.ToImmutable());
         }
 
-        var many = MergedColumn.Many.None(kind == MapKind);
-        var items = many.Items.ToBuilder();
+        var collection = MergedColumn.Many.None(kind == MapKind);
+        var items = collection.Items.ToBuilder();
         for (var left = reader.U32("item count"); left > 0; left--)
         {
             var item = Encoding.UTF8.GetString(reader.LongBytes("item"));
@@ -243,6 +243,6 @@ internal static class MergedRowCodec
             items[item] = writes.ToImmutable();
         }
 
-        return many with { Items = items.ToImmutable() };
+        return collection with { Items = items.ToImmutable() };
     }
 }

@@ -19,7 +19,7 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 public sealed class ReadContext
 {
     /// <summary>The maximum bytes of cells in a token, because proxies accept headers of about 4 KiB.</summary>
-    private const int MostBytes = 2400;
+    private const int MaxBytes = 2400;
 
     private const byte Format = 2;
     private const int CheckLength = 4;
@@ -30,15 +30,15 @@ public sealed class ReadContext
     private uint _columns;
     private ulong _digest;
 
-    private ReadContext(Seen seen) => Seen = seen;
+    private ReadContext(VersionVector seen) => Seen = seen;
 
     /// <summary>The version vector of the row that was read.</summary>
-    public Seen Seen { get; }
+    public VersionVector Seen { get; }
 
     /// <summary>
     /// Whether it lists each cell. For a large row it has only a digest, which tells whether the row has changed.
     /// </summary>
-    internal bool IsWhole { get; private set; } = true;
+    internal bool HasCells { get; private set; } = true;
 
     /// <summary>Builds the context of a row.</summary>
     /// <param name="row">The row, which need not exist.</param>
@@ -47,12 +47,12 @@ public sealed class ReadContext
     {
         var context = new ReadContext(row.SeenByWrites) { _columns = HashOf(forms) };
         IEnumerable<string> names = forms.Count > 0 ? forms.Keys : row.Columns.Keys;
-        foreach (var name in row.IsThere ? names : [])
+        foreach (var name in row.Exists ? names : [])
         {
-            if (MergedColumn.Shown(row.Columns, forms, name) is { } shown)
+            if (MergedColumn.VisibleValue(row.Columns, forms, name) is { } visible)
             {
-                using var value = JsonIdentity.Parse(shown);
-                context.Note(name, forms.GetValueOrDefault(name).Rule, value.RootElement);
+                using var value = JsonIdentity.Parse(visible);
+                context.AddCells(name, forms.GetValueOrDefault(name).Rule, value.RootElement);
             }
         }
 
@@ -61,13 +61,13 @@ public sealed class ReadContext
 
     /// <summary>Reads a token.</summary>
     /// <param name="token">The text that the client sent.</param>
-    /// <param name="place">Identifies the row that it was sent for.</param>
+    /// <param name="rowId">Identifies the row that it was sent for.</param>
     /// <returns>Null if the token is invalid, or for another row.</returns>
-    public static ReadContext? Read(string token, ReadOnlySpan<byte> place)
+    public static ReadContext? Read(string token, ReadOnlySpan<byte> rowId)
     {
         ReadOnlySpan<byte> bytes = Base64Url.IsValid(token) ? Base64Url.DecodeFromChars(token) : [];
         if (bytes is not [Format, _, _, _, _, ..]
-            || BinaryPrimitives.ReadUInt32LittleEndian(bytes[^CheckLength..]) != CheckOf(bytes[..^CheckLength], place))
+            || BinaryPrimitives.ReadUInt32LittleEndian(bytes[^CheckLength..]) != CheckOf(bytes[..^CheckLength], rowId))
         {
             return null;
         }
@@ -86,16 +86,16 @@ public sealed class ReadContext
     }
 
     /// <summary>Makes the token.</summary>
-    /// <param name="place">Identifies the row: the same bytes for the same row.</param>
-    public string Write(ReadOnlySpan<byte> place)
+    /// <param name="rowId">Identifies the row: the same bytes for the same row.</param>
+    public string Write(ReadOnlySpan<byte> rowId)
     {
         var writer = new ByteWriter();
         writer.U8(Format);
         MergedRowCodec.Write(writer, Seen);
         writer.U32(_columns);
-        var isWhole = (8L * _cells.Count) + _sums.Values.Sum(static sum => 10L + sum.Length) <= MostBytes;
-        writer.Flag(isWhole);
-        if (isWhole)
+        var hasCells = (8L * _cells.Count) + _sums.Values.Sum(static sum => 10L + sum.Length) <= MaxBytes;
+        writer.Flag(hasCells);
+        if (hasCells)
         {
             WriteCells(writer);
         }
@@ -106,7 +106,7 @@ public sealed class ReadContext
 
         byte[] bytes = [.. writer.End(), .. new byte[CheckLength]];
         BinaryPrimitives.WriteUInt32LittleEndian(
-            bytes.AsSpan(^CheckLength), CheckOf(bytes.AsSpan(..^CheckLength), place));
+            bytes.AsSpan(^CheckLength), CheckOf(bytes.AsSpan(..^CheckLength), rowId));
         return Base64Url.EncodeToString(bytes);
     }
 
@@ -114,7 +114,7 @@ public sealed class ReadContext
     /// Whether a put can be compared with it: the columns are the same, and a large row has not changed.
     /// </summary>
     public bool Fits(MergedRow row, IReadOnlyDictionary<string, ColumnForm> forms) =>
-        _columns == HashOf(forms) && (IsWhole || !row.IsThere || Of(row, forms)._digest == _digest);
+        _columns == HashOf(forms) && (HasCells || !row.Exists || Of(row, forms)._digest == _digest);
 
     /// <summary>Whether the client has read all of a row's live writes.</summary>
     public bool HasSeen(MergedRow row) => Seen.Covers(row.SeenByWrites);
@@ -131,12 +131,12 @@ public sealed class ReadContext
 
     private static ReadContext Read(ref SpanReader reader)
     {
-        var context = new ReadContext(MergedRowCodec.ReadSeen(ref reader))
+        var context = new ReadContext(MergedRowCodec.ReadVersionVector(ref reader))
         {
             _columns = reader.U32("columns"),
-            IsWhole = reader.Flag("whole"),
+            HasCells = reader.Flag("whole"),
         };
-        if (!context.IsWhole)
+        if (!context.HasCells)
         {
             context._digest = (ulong)reader.I64("digest");
             return context;
@@ -151,14 +151,14 @@ public sealed class ReadContext
         {
             var column = (ulong)reader.I64("column");
             context._sums[column] = reader.Slice(reader.U16("sum length"), "sum").ToArray();
-            reader.Require(SumParts.Takes(context._sums[column]), "a sum is no number");
+            reader.Require(SumParts.IsWithinLimits(context._sums[column]), "a sum is no number");
         }
 
         return context;
     }
 
-    private static uint CheckOf(ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> place) =>
-        (uint)XxHash3.HashToUInt64(bytes, (long)XxHash3.HashToUInt64(place));
+    private static uint CheckOf(ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> rowId) =>
+        (uint)XxHash3.HashToUInt64(bytes, (long)XxHash3.HashToUInt64(rowId));
 
     private static uint HashOf(IReadOnlyDictionary<string, ColumnForm> forms) =>
         forms.Aggregate(0u, static (hash, column) => hash ^ (uint)HashOf(column.Key, column.Value.Rule.Name(), ""));
@@ -178,11 +178,11 @@ public sealed class ReadContext
         foreach (var (column, sum) in _sums.OrderBy(static sum => sum.Key))
         {
             writer.I64((long)column);
-            writer.ShortBytes(sum, MostBytes, Limit);
+            writer.ShortBytes(sum, MaxBytes, Limit);
         }
     }
 
-    private void Note(string name, ColumnRule rule, JsonElement value)
+    private void AddCells(string name, ColumnRule rule, JsonElement value)
     {
         switch (rule.For(value))
         {
@@ -193,22 +193,22 @@ public sealed class ReadContext
             case ColumnRule.Set:
                 foreach (var element in value.EnumerateArray())
                 {
-                    Note(HashOf(name, JsonIdentity.Of(element), ""));
+                    AddCells(HashOf(name, JsonIdentity.Of(element), ""));
                 }
 
                 break;
             case ColumnRule.Map:
                 foreach (var member in value.EnumerateObject())
                 {
-                    Note(HashOf(name, JsonIdentity.Quote(member.Name), JsonIdentity.Of(member.Value)));
+                    AddCells(HashOf(name, JsonIdentity.Quote(member.Name), JsonIdentity.Of(member.Value)));
                 }
 
                 break;
             default:
-                Note(HashOf(name, "", JsonIdentity.Of(value)));
+                AddCells(HashOf(name, "", JsonIdentity.Of(value)));
                 break;
         }
     }
 
-    private void Note(ulong cell) => _digest ^= _cells.Add(cell) ? cell : 0;
+    private void AddCells(ulong cell) => _digest ^= _cells.Add(cell) ? cell : 0;
 }

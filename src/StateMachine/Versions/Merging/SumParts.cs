@@ -23,13 +23,13 @@ public static class SumParts
     internal static Sum None { get; } = new(ImmutableSortedDictionary<ulong, (long, string)>.Empty);
 
     /// <summary>Whether a number has few enough digits to be added.</summary>
-    public static bool Takes(ReadOnlySpan<byte> number) =>
+    public static bool IsWithinLimits(ReadOnlySpan<byte> number) =>
         DecimalText.TryParse(number, out var read) && read.TryAdd(DecimalText.Zero, out _);
 
     /// <summary>
     /// The sum as reads return it. A merge can't be rejected, so a total with too many digits is clamped to the limit.
     /// </summary>
-    internal static ReadOnlyMemory<byte> Show(this Sum sum)
+    internal static ReadOnlyMemory<byte> Format(this Sum sum)
     {
         var total = sum.Total();
         var fraction = FractionOf(total);
@@ -52,7 +52,7 @@ public static class SumParts
     /// Returns a copy that shows as many decimal places as <paramref name="value"/>, without the trailing zeros that
     /// earlier parts would leave.
     /// </summary>
-    internal static Sum SpelledAs(this Sum sum, ReadOnlySpan<byte> value, in Stamp stamp)
+    internal static Sum WithScaleOf(this Sum sum, ReadOnlySpan<byte> value, in Stamp stamp)
     {
         var scale = ScaleOf(value);
         var isSpelled = sum.Scale() is { } known ? known == scale : FractionOf(sum.Total()) <= scale;
@@ -79,7 +79,7 @@ public static class SumParts
     }
 
     /// <summary>Returns a copy whose base is replaced by a default.</summary>
-    internal static Sum From(this Sum sum, ReadOnlySpan<byte> number) => sum.WithBase(OfDefault, number);
+    internal static Sum WithDefaultBase(this Sum sum, ReadOnlySpan<byte> number) => sum.WithBase(OfDefault, number);
 
     /// <summary>Adds an amount to the writer's own part.</summary>
     internal static Sum Plus(this Sum sum, ReadOnlySpan<byte> amount, in Stamp stamp)
@@ -93,7 +93,7 @@ public static class SumParts
     /// <summary>Resets the sum to 0 by cancelling all its parts.</summary>
     /// <param name="sum">The sum.</param>
     /// <param name="writers">Covers all writers that have a part in it.</param>
-    internal static Sum Cleared(this Sum sum, Seen writers)
+    internal static Sum Cleared(this Sum sum, VersionVector writers)
     {
         var parts = sum.Parts;
         foreach (var (origin, (number, part)) in sum.Parts.Where(part => writers.Has(Stamp.At(1, part.Key))))
@@ -102,13 +102,13 @@ public static class SumParts
                 ~origin, (number, Encoding.ASCII.GetString(Sum.Negative(Encoding.ASCII.GetBytes(part)))));
         }
 
-        return parts.ContainsKey(BaseOrigin) ? new Sum(parts).From("0"u8) : new Sum(parts);
+        return parts.ContainsKey(BaseOrigin) ? new Sum(parts).WithDefaultBase("0"u8) : new Sum(parts);
     }
 
     /// <summary>
     /// Sets the sum to a value. Of concurrent assignments the latest wins, and concurrent additions are kept.
     /// </summary>
-    internal static Sum Assigned(this Sum sum, ReadOnlySpan<byte> value, Seen writers, in Stamp stamp) =>
+    internal static Sum Assigned(this Sum sum, ReadOnlySpan<byte> value, VersionVector writers, in Stamp stamp) =>
         sum.Cleared(writers).WithBase(NumberOf(stamp), value);
 
     private static long NumberOf(in Stamp stamp) =>

@@ -18,7 +18,7 @@ public sealed record TableColumn(
     bool IsGenerated)
 {
     /// <summary>Whether it allows a JSON value.</summary>
-    internal bool Holds(ReadOnlySpan<byte> json) => !json.IsEmpty && (Kinds & (1 << (int)KindOf(json[0]))) != 0;
+    internal bool Allows(ReadOnlySpan<byte> json) => !json.IsEmpty && (Kinds & (1 << (int)KindOf(json[0]))) != 0;
 
     private static JsonValueKind KindOf(byte first) => (char)first switch
     {

@@ -63,7 +63,7 @@ _value = JsonMembers.Read(value) ?? new();
     {
         if (stored.IsEmpty)
         {
-            return IntoNothing(wins);
+            return IntoMissingRow(wins);
         }
 
         if (_isDelete && wins)
@@ -77,7 +77,7 @@ _value = JsonMembers.Read(value) ?? new();
         }
 
         var columns = _columns.IsDefault ? MembersAsColumns(row) : _columns;
-        row = _columns.IsDefault ? row : Shown(row);
+        row = _columns.IsDefault ? row : WithVisibleValues(row);
         return _isDelete ? Delete(columns, row) : Update(columns, row, wins);
     }
 
@@ -87,7 +87,7 @@ _value = JsonMembers.Read(value) ?? new();
     private static MergeResult.Unfit Lacks(TableColumn column) =>
         new($"the column '{column.Name}' needs a value of its type");
 
-    private MergeResult IntoNothing(bool wins)
+    private MergeResult IntoMissingRow(bool wins)
     {
         if (_isDelete)
         {
@@ -107,7 +107,7 @@ _value = JsonMembers.Read(value) ?? new();
         var row = new JsonMembers();
         foreach (var column in _columns)
         {
-            var value = column.Holds(_value[column.Name].Span) ? _value[column.Name] : DefaultOf(column);
+            var value = column.Allows(_value[column.Name].Span) ? _value[column.Name] : DefaultOf(column);
             if (value.IsEmpty)
             {
                 return Lacks(column);
@@ -144,7 +144,7 @@ var to = isFree ? _value[name] : Either(_value[name], DefaultOf(column));
                 continue;
             }
 
-            if (!isFree && !column.Holds(to.Span))
+            if (!isFree && !column.Allows(to.Span))
             {
                 return Lacks(column);
             }
@@ -198,13 +198,13 @@ var to = isFree ? _value[name] : Either(_value[name], DefaultOf(column));
             static name => new TableColumn(name, ColumnRule.Newest, byte.MaxValue, default, default, false))];
 
     /// <summary>The row as reads return it.</summary>
-    private JsonMembers Shown(JsonMembers stored)
+    private JsonMembers WithVisibleValues(JsonMembers stored)
     {
         var row = new JsonMembers();
         foreach (var column in _columns)
         {
             var value = stored[column.Name];
-            row[column.Name] = column.Holds(value.Span) ? value : Either(column.Earlier, _null);
+            row[column.Name] = column.Allows(value.Span) ? value : Either(column.Earlier, _null);
         }
 
         return row;

@@ -13,11 +13,11 @@ public sealed class ElectionControlTests
     {
         await using var cluster = await ScriptedCluster.LeadAsync(3);
         await cluster.HearOfNewLeaderAsync(cluster.LastIndex, payload: null, isCommitted: false);
-        Assert.True(ElectionControl.HasHeard(cluster.Raft));
+        Assert.True(ElectionControl.HasRecentLeaderContact(cluster.Raft));
 
-        ElectionControl.ForgetHearing(cluster.Raft);
+        ElectionControl.ForgetLeaderContact(cluster.Raft);
 
-        Assert.False(ElectionControl.HasHeard(cluster.Raft));
+        Assert.False(ElectionControl.HasRecentLeaderContact(cluster.Raft));
     }
 
     [Fact]
@@ -41,9 +41,9 @@ public sealed class ElectionControlTests
         var up = TimeSpan.FromMilliseconds(Math.Min(Environment.TickCount64, int.MaxValue / 2));
         ElectionControl.Restore(cluster.Raft, up * 2);
 
-        ElectionControl.ForgetHearing(cluster.Raft);
+        ElectionControl.ForgetLeaderContact(cluster.Raft);
 
-        Assert.False(ElectionControl.HasHeard(cluster.Raft));
+        Assert.False(ElectionControl.HasRecentLeaderContact(cluster.Raft));
     }
 
     [Fact]
@@ -92,7 +92,7 @@ public sealed class ElectionControlTests
         await using var cluster = await ScriptedCluster.LeadAsync(3);
         var term = cluster.LeaderTerm;
 
-        await cluster.Raft.StandAsync(term, Cancellation);
+        await cluster.Raft.CampaignAsync(term, Cancellation);
 
         Assert.True(cluster.Raft.LeadsWithCommit);
         Assert.Equal(term, cluster.LeaderTerm);

@@ -16,7 +16,7 @@ public sealed class ElectionRulesTests
         LastTerm = 5,
         Voters = ["n1", "n2", "n3"],
         LastLeader = "n1",
-        HeardAt = TimeSpan.Zero,
+        LastContactAt = TimeSpan.Zero,
     };
 
     private static readonly NodeView _new = new() { Disk = DiskState.New, Voters = ["n1", "n2", "n3"] };
@@ -39,7 +39,7 @@ public sealed class ElectionRulesTests
     {
         var words = state.Split(' ');
         var rules = Rules(mode);
-        (rules.IsDrained, rules.IsCalled) = (words.Contains("drained"), words.Contains("called"));
+        (rules.IsDrained, rules.IsCampaignRequested) = (words.Contains("drained"), words.Contains("called"));
         var view = _follower with { Voters = words.Contains("learner") ? ["n1", "n3"] : _follower.Voters };
         view = view with { Disk = words.Contains("new") ? DiskState.New : view.Disk };
         view = view with { Disk = words.Contains("rebuilding") ? DiskState.Rebuilding : view.Disk };
@@ -61,15 +61,15 @@ public sealed class ElectionRulesTests
     public void Order_counts_for_one_term_and_one_election_timeout()
     {
         var rules = Rules(FailoverMode.Manual);
-        Assert.Equal("is in term 5, not 4", rules.Order(4, _follower, default));
-        Assert.Equal("has no vote", rules.Order(5, _follower with { Voters = ["n1"] }, default));
+        Assert.Equal("is in term 5, not 4", rules.AcceptTakeOver(4, _follower, default));
+        Assert.Equal("has no vote", rules.AcceptTakeOver(5, _follower with { Voters = ["n1"] }, default));
         Assert.Equal(
-            "is new, and has yet to catch up", rules.Order(5, _follower with { Disk = DiskState.New }, default));
+            "is new, and has yet to catch up", rules.AcceptTakeOver(5, _follower with { Disk = DiskState.New }, default));
         Assert.False(rules.IsCleared(_follower, default));
 
-        Assert.Null(rules.Order(5, _follower, default));
+        Assert.Null(rules.AcceptTakeOver(5, _follower, default));
 
-        Assert.True(rules.IsCleared(_follower with { HeardAt = _timeout / 4 }, _timeout / 2));
+        Assert.True(rules.IsCleared(_follower with { LastContactAt = _timeout / 4 }, _timeout / 2));
         Assert.False(rules.IsCleared(_follower with { Term = 6 }, _timeout / 2));
         Assert.False(rules.IsCleared(_follower, _timeout));
     }
@@ -79,7 +79,7 @@ public sealed class ElectionRulesTests
     [InlineData(9, false)]
     public void Heir_whose_log_is_behind_deposes_nobody(long lastIndex, bool isAsked) => Assert.Equal(
         isAsked ? Verdict.Vote : Verdict.Refuse,
-        Rules().Answer(new VoteRequest(VoteKind.HandedOver, 6, lastIndex, 5), _follower, _timeout / 2));
+        Rules().Respond(new VoteRequest(VoteKind.HandedOver, 6, lastIndex, 5), _follower, _timeout / 2));
 
     [Theory]
     [InlineData(true, 6, 6, true)]
@@ -107,7 +107,7 @@ public sealed class ElectionRulesTests
         poll.Add("n4", Ballot.Yes);
 
         Assert.IsType<Step.Stand>(rules.Next(view, _timeout));
-        Assert.Equal("n1 disagrees, n3 agrees, n4 agrees", poll.Answers);
+        Assert.Equal("n1 disagrees, n3 agrees, n4 agrees", poll.Responses);
     }
 
     [Fact]
@@ -118,7 +118,7 @@ public sealed class ElectionRulesTests
         Assert.IsType<Step.Stand>(rules.Next(_follower, _timeout));
 
         Assert.True(rules.IsCleared(_follower, _timeout));
-        Assert.False(rules.IsCleared(_follower with { HeardAt = _timeout }, _timeout));
+        Assert.False(rules.IsCleared(_follower with { LastContactAt = _timeout }, _timeout));
     }
 
     [Fact]
@@ -199,12 +199,12 @@ public sealed class ElectionRulesTests
     public void Empty_folder_votes_only_until_it_knows_of_entries()
     {
         var (rules, first) = (Rules(), new VoteRequest(VoteKind.Vote, 1, 0, 0));
-        Assert.Equal(Verdict.Vote, rules.Answer(first, _new, _timeout));
-        Assert.Equal(Verdict.Refuse, rules.Answer(first, _new with { HeardAt = TimeSpan.Zero }, _timeout * 9));
+        Assert.Equal(Verdict.Vote, rules.Respond(first, _new, _timeout));
+        Assert.Equal(Verdict.Refuse, rules.Respond(first, _new with { LastContactAt = TimeSpan.Zero }, _timeout * 9));
 
-        Assert.Equal(Verdict.Refuse, rules.Answer(first with { LastIndex = 1, LastTerm = 1 }, _new, _timeout));
+        Assert.Equal(Verdict.Refuse, rules.Respond(first with { LastIndex = 1, LastTerm = 1 }, _new, _timeout));
 
-        Assert.Equal(Verdict.Refuse, rules.Answer(first, _new, _timeout));
+        Assert.Equal(Verdict.Refuse, rules.Respond(first, _new, _timeout));
     }
 
     [Fact]
@@ -217,9 +217,9 @@ public sealed class ElectionRulesTests
     public void Nobody_is_asked_while_a_leaders_first_request_is_in_progress(bool isCalled)
     {
         var (rules, now) = (Rules(), _timeout / 2);
-        rules.IsCalled = isCalled;
+        rules.IsCampaignRequested = isCalled;
 
-        var step = rules.Next(_follower with { Voters = ["n2", "n3"], LastLeader = null, HeardAt = now }, now);
+        var step = rules.Next(_follower with { Voters = ["n2", "n3"], LastLeader = null, LastContactAt = now }, now);
 
         Assert.IsType<Step.Wait>(step);
     }

@@ -18,7 +18,7 @@ public sealed class LateAnswerTests
         far.OnAppend = async request =>
         {
             // A round of n1 and n2 ends first.
-            await cluster.Proof.AskAsync(Cancellation);
+            await cluster.Proof.GetAsync(Cancellation);
             return far.Reply(request, HeartbeatResult.Rejected, term: 9);
         };
 
@@ -40,14 +40,14 @@ public sealed class LateAnswerTests
             peer.OnAppend = _ => throw new PeerUnavailableException("it is down");
         }
 
-        while (await cluster.Proof.AskAsync(Cancellation) is not null || cluster.Raft.IsLeading)
+        while (await cluster.Proof.GetAsync(Cancellation) is not null || cluster.Raft.IsLeading)
         {
             await Task.Yield();
         }
 
         await cluster.Raft.StepDownAsync(9);
         var request = new VoteRequest(VoteKind.Vote, 9, cluster.LastIndex, cluster.LeaderTerm);
-        Assert.Equal(1, (await cluster.Core.Elector.AnswerAsync("n2", request, Cancellation)).Answer);
+        Assert.Equal(1, (await cluster.Core.Elector.RespondAsync("n2", request, Cancellation)).Response);
 
         Assert.False(cluster.Raft.IsLeading);
     }
@@ -61,11 +61,11 @@ public sealed class LateAnswerTests
         var wiped = cluster.Peers["n3"];
         wiped.OnAppend =
             request => Task.FromResult(wiped.Reply(request, result) with { Recovery = RecoveryStage.TermUnknown });
-        Assert.NotNull(await cluster.Proof.AskAsync(Cancellation));
+        Assert.NotNull(await cluster.Proof.GetAsync(Cancellation));
 
         cluster.Peers["n2"].OnAppend = _ => throw new PeerUnavailableException("it is down");
 
-        Assert.Null(await cluster.Proof.AskAsync(Cancellation));
+        Assert.Null(await cluster.Proof.GetAsync(Cancellation));
     }
 
     [Fact]

@@ -29,9 +29,9 @@ public sealed class ConfigurationStoreTests
             new(members[1], MemberRole.Learner, Promotion.Manual),
             new(members[2], MemberRole.Learner, Promotion.Never),
         ]);
-        var bytes = ConfigurationCodec.Encode(configuration.Under(stateVersion: 3));
+        var bytes = ConfigurationCodec.Encode(configuration.WithStateVersion(stateVersion: 3));
         Golden.Matches("configuration-2", bytes);
-        Assert.Equal(configuration.Under(stateVersion: 3), ConfigurationCodec.Decode(bytes));
+        Assert.Equal(configuration.WithStateVersion(stateVersion: 3), ConfigurationCodec.Decode(bytes));
 
         // Format 1 had no state version.
         Assert.Equal(configuration, ConfigurationCodec.Decode(Golden.Read("configuration-1")));
@@ -42,8 +42,8 @@ public sealed class ConfigurationStoreTests
     {
         var disk = new SimulatedDisk();
         var store = Open(disk);
-        store.Begin(ConfigurationAt.Initial(Members.Of(2)));
-        store.Expect(Of(12, 3, 3));
+        store.Initialize(ConfigurationAt.Initial(Members.Of(2)));
+        store.StorePending(Of(12, 3, 3));
         Golden.Matches("configuration-file-2", disk.BytesOf($"{Folder}/{ConfigurationStore.FileName}"));
     }
 
@@ -66,8 +66,8 @@ public sealed class ConfigurationStoreTests
     {
         var disk = new SimulatedDisk();
         var store = Open(disk);
-        store.Begin(ConfigurationAt.Initial(Members.Of(2)));
-        store.Expect(Of(1, 1, 3));
+        store.Initialize(ConfigurationAt.Initial(Members.Of(2)));
+        store.StorePending(Of(1, 1, 3));
         var bytes = disk.BytesOf($"{Folder}/{ConfigurationStore.FileName}");
         for (var bit = 0; bit < bytes.Length * 8; bit++)
         {
@@ -108,7 +108,7 @@ public sealed class ConfigurationStoreTests
         var store = Begun(disk);
         log.Append(1, LogEntryKind.Empty, default);
         var entry = new LogEntry(2, 1, LogEntryKind.Configuration, ConfigurationCodec.Encode(Of(2, 1, 3).Configuration));
-        store.Expect(Of(2, 1, 3));
+        store.StorePending(Of(2, 1, 3));
         Assert.Equal((0, 2), Newest(store, log)); // On the disk before its entry is in the log.
         log.Append([entry], committed: 0);
         Assert.Equal((2, 3), Newest(store, log));
@@ -120,7 +120,7 @@ public sealed class ConfigurationStoreTests
         var disk = new SimulatedDisk();
         await using var log = SimulatedLog.Open(disk);
         var store = Open(disk);
-        store.Trust(Of(5, 2, 4));
+        store.StoreCommitted(Of(5, 2, 4));
         Append(log, store, term: 1, voters: 2);
         Append(log, store, term: 1, voters: 3);
         Assert.Equal((5, 4), Newest(store, log));
@@ -145,8 +145,8 @@ public sealed class ConfigurationStoreTests
         log.Append(1, LogEntryKind.Empty, default);
         Append(log, store, term: 1, voters: 5);
         await log.SyncAsync(4);
-        store.BeforeCut(log, 3);
-        await log.BeginAnewAsync(100, 7); // As when all before it is gone.
+        store.BeforeCompaction(log, 3);
+        await log.ResetAsync(100, 7); // As when all before it is gone.
         Assert.Equal((2, 4), Newest(store, log));
         Assert.Equal((2, 4), Newest(Open(disk), log));
     }
@@ -165,7 +165,7 @@ public sealed class ConfigurationStoreTests
                 await using var logAfter = SimulatedLog.Open(after);
                 Assert.True(logAfter.LastIndex >= acknowledged);
                 var known = Open(after);
-                known.Begin(ConfigurationAt.Initial(Members.Of(2)));
+                known.Initialize(ConfigurationAt.Initial(Members.Of(2)));
                 Assert.Equal((logAfter.LastIndex, 2 + (int)logAfter.LastIndex), Newest(known, logAfter));
             }
 
@@ -219,14 +219,14 @@ public sealed class ConfigurationStoreTests
     private static void Append(SegmentedLog log, ConfigurationStore store, long term, int voters)
     {
         var coming = Of(log.LastIndex + 1, term, voters);
-        store.Expect(coming);
+        store.StorePending(coming);
         Assert.Equal(coming.Index, log.Append(term, LogEntryKind.Configuration, ConfigurationCodec.Encode(coming.Configuration)));
     }
 
     private static ConfigurationStore Begun(SimulatedDisk disk)
     {
         var store = Open(disk);
-        store.Begin(ConfigurationAt.Initial(Members.Of(2)));
+        store.Initialize(ConfigurationAt.Initial(Members.Of(2)));
         return store;
     }
 

@@ -7,7 +7,7 @@ namespace RaftCluster.Tests.Node.Consensus.Membership;
 /// <summary>What may be done to the members: decisions as values.</summary>
 public sealed class MembershipRulesTests
 {
-    private static readonly MembershipRules _rules = new(silence: TimeSpan.FromSeconds(1), reach: 100);
+    private static readonly MembershipRules _rules = new(contactTimeout: TimeSpan.FromSeconds(1), maxLag: 100);
 
     // The members: n1! leads, n2 is well, n3? is silent, n4- lacks too much, n5* was never heard of; l as a learner.
     // n6~ is being rebuilt, and the last request to n7# failed.
@@ -101,7 +101,7 @@ public sealed class MembershipRulesTests
     public void A_cluster_may_have_64_members()
     {
         var view = View(string.Join(' ', Enumerable.Range(1, 64).Select(number => number == 1 ? "n1!" : $"n{number}l")));
-        Assert.Equal(MembershipRefusal.TooManyMembers, Assert.IsType<MembershipDecision.Refuse>(_rules.Decide(view, Change("add n65"))).Reason);
+        Assert.Equal(MembershipRejection.TooManyMembers, Assert.IsType<MembershipDecision.Refuse>(_rules.Decide(view, Change("add n65"))).Reason);
     }
 
     [Fact]
@@ -116,7 +116,7 @@ public sealed class MembershipRulesTests
     {
         var view = View("n1! n2 n3") with { KnowsNames = id => id != "n3" };
         var move = new MemberChange.Alter("n2") { Peer = new PeerAddress("n2.raft", 7002) };
-        Assert.Equal(MembershipRefusal.MembersTooOld, Assert.IsType<MembershipDecision.Refuse>(_rules.Decide(view, move)).Reason);
+        Assert.Equal(MembershipRejection.MembersTooOld, Assert.IsType<MembershipDecision.Refuse>(_rules.Decide(view, move)).Reason);
 
         // Who has them already can read them, heard of or not; and who moves itself says so by that.
         var named = Assert.IsType<MembershipDecision.Propose>(_rules.Decide(view with { KnowsNames = _ => true }, move)).Next;
@@ -129,7 +129,7 @@ public sealed class MembershipRulesTests
     {
         var view = View("n1! n2 n3l") with { HealthOf = id => new MemberHealth(TimeSpan.FromMilliseconds(10), 7, id == "n3" ? 0 : 1) };
         var refused = Assert.IsType<MembershipDecision.Refuse>(_rules.Decide(view, Change("promote n3")));
-        Assert.Equal(MembershipRefusal.LearnerBehind, refused.Reason);
+        Assert.Equal(MembershipRejection.LearnerBehind, refused.Reason);
         Assert.Contains("it has nothing of the log yet", refused.Detail, StringComparison.Ordinal);
     }
 

@@ -198,7 +198,7 @@ public sealed class MembershipTests
             "the silence is noticed");
         var refused = Assert.IsType<MembershipAnswer.Refused>(
             await leader.ChangeMembersAsync(new MemberChange.Remove(others[1]), Cancellation));
-        Assert.Equal(MembershipRefusal.WouldLoseQuorum, refused.Reason);
+        Assert.Equal(MembershipRejection.WouldLoseQuorum, refused.Reason);
         Assert.Contains($"of the 2 voters afterwards 2 would be needed, and only 1 is well; not so {others[0]}", refused.Detail, StringComparison.Ordinal);
 
         // The dead one may go: what is left is a majority of itself.
@@ -284,12 +284,12 @@ public sealed class MembershipTests
         Assert.Equal((first.Index, false), (again.Now.Index, again.Changed));
         var refused = Assert.IsType<MembershipAnswer.Refused>(
             await cluster["n1"].ChangeMembersAsync(new MemberChange.Add(TestCluster.NewMember("n2"), Promotion.Auto), Cancellation));
-        Assert.Equal(MembershipRefusal.MemberExists, refused.Reason);
+        Assert.Equal(MembershipRejection.MemberExists, refused.Reason);
     }
 
     /// <summary>Cuts its log every second.</summary>
     private static ConsensusOptions Often(ConsensusOptions options) =>
-        options with { SnapshotBytes = 1 << 20, SnapshotInterval = TimeSpan.FromSeconds(1), KeptLogBytes = 0 };
+        options with { SnapshotBytes = 1 << 20, SnapshotInterval = TimeSpan.FromSeconds(1), RetainedLogBytes = 0 };
 
     private static string[] Names(ConsensusNode node) =>
         [.. node.Status.Members.Select(member => member.Configured.IsVoter ? member.Member.Id : $"{member.Member.Id} (learner)")];

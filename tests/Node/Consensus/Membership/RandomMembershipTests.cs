@@ -99,7 +99,7 @@ public sealed class RandomMembershipTests
             {
                 case MembershipAnswer.Done:
                     return true;
-                case MembershipAnswer.Refused { Reason: not MembershipRefusal.ChangeInProgress }:
+                case MembershipAnswer.Refused { Reason: not MembershipRejection.ChangeInProgress }:
                     return false;
             }
 

@@ -6,7 +6,7 @@ namespace RaftCluster.Tests.Node.Consensus.Membership;
 /// <summary>When a member must hand its rows over, and when it counts as dead.</summary>
 public sealed class ReplicaGateTests
 {
-    private static readonly MembershipRules _rules = new(silence: TimeSpan.FromSeconds(1), reach: 100);
+    private static readonly MembershipRules _rules = new(contactTimeout: TimeSpan.FromSeconds(1), maxLag: 100);
     private static readonly TimeSpan _hour = TimeSpan.FromHours(1);
     private static readonly MemberChange.Remove _removal = new("n2");
 
@@ -21,7 +21,7 @@ public sealed class ReplicaGateTests
 
     public ReplicaGateTests() => _gate = new ReplicaGate(_rules, TimeProvider.System)
     {
-        Duties = _rows,
+        Handler = _rows,
         Listens = _ => Task.FromResult(_listens),
     };
 
@@ -32,7 +32,7 @@ public sealed class ReplicaGateTests
     {
         var refused = await AskAsync(_removal, lastContact: null, ledFor: TimeSpan.FromSeconds(1));
 
-        Assert.Equal(MembershipRefusal.ChangeInProgress, refused!.Reason);
+        Assert.Equal(MembershipRejection.ChangeInProgress, refused!.Reason);
         Assert.StartsWith("n2 does not respond", refused.Detail, StringComparison.Ordinal);
         Assert.Null(await AskAsync(_removal, lastContact: null, ledFor: _hour));
     }
@@ -84,7 +84,7 @@ public sealed class ReplicaGateTests
         await cluster.JoinAsync("n2", Promotion.Never, Token);
         var delivered = new TaskCompletionSource<RemovalWait?>(TaskCreationOptions.RunContinuationsAsynchronously);
         var rows = new HeldRows { Verdict = delivered.Task };
-        cluster["n1"].CopyHolders.CopyDuties = rows;
+        cluster["n1"].ReplicaNodes.ReplicaHandler = rows;
         var removing = cluster["n1"].ChangeMembersAsync(_removal, Token).AsTask();
         await rows.Asked.Task.WaitAsync(Token);
 
@@ -93,7 +93,7 @@ public sealed class ReplicaGateTests
         delivered.SetResult(null);
 
         Assert.IsType<MembershipAnswer.Done>(joined);
-        Assert.Equal(MembershipRefusal.ChangeInProgress, Assert.IsType<MembershipAnswer.Refused>(await removing).Reason);
+        Assert.Equal(MembershipRejection.ChangeInProgress, Assert.IsType<MembershipAnswer.Refused>(await removing).Reason);
         Assert.Equal("n1, n3 (learner)", (await cluster.ChangeAsync(_removal, Token)).Configuration.ToString());
     }
 
@@ -101,13 +101,13 @@ public sealed class ReplicaGateTests
     private async Task<MembershipAnswer.Refused?> AskAsync(MemberChange change, TimeSpan? lastContact, TimeSpan ledFor)
     {
         var view = new MembershipView(_members, true, "n1", _ => new MemberHealth(lastContact, 0)) { LedFor = ledFor };
-        var verdict = await _gate.AwaitAsync(change, _members.Without("n2"), () => view, new CancellationToken(true));
+        var verdict = await _gate.WaitUntilReadyAsync(change, _members.Without("n2"), () => view, new CancellationToken(true));
         _warning = verdict.Warning;
-        return verdict.Refusal;
+        return verdict.Rejection;
     }
 
     /// <summary>Replicas of which a living member has yet to hand some over.</summary>
-    private sealed class HeldRows : ICopyDuties
+    private sealed class HeldRows : IReplicaHandler
     {
         public bool HasBegunToLeave { get; set; }
 
@@ -119,7 +119,7 @@ public sealed class ReplicaGateTests
 
         public bool IsLeaving(string node) => HasBegunToLeave;
 
-        public ValueTask<byte[]> AnswerAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token) =>
+        public ValueTask<byte[]> RespondAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token) =>
             throw new NotSupportedException();
 
         public ValueTask<string?> PrepareVoteChangeAsync(string node, bool isAlive, CancellationToken cancellation) => default;

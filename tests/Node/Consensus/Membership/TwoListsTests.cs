@@ -76,7 +76,7 @@ public sealed class TwoListsTests
 
         // With a third vote it is an election.
         nodes.Peers["n3"].Votes = true;
-        await nodes.Raft.FollowAnewAsync();
+        await nodes.Raft.RestartAsFollowerAsync();
         await nodes.Raft.AdoptAsync(nodes.Newest.Configuration, () => true);
         await nodes.StandAsync();
         await nodes.Raft.WaitForLeadershipAsync(Cancellation);

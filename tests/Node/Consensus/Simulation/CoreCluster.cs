@@ -92,7 +92,7 @@ internal sealed class CoreCluster : ISimulatedCluster, IAsyncDisposable
         _background.Add(victim.DisposeAsync().AsTask());
         foreach (var other in _nodes.Where(other => other is { IsUp: true } && Network.Connects(node, other.Number)))
         {
-            other!.Core.Detector.Look(victim.Name);
+            other!.Core.Detector.OnDisconnected(victim.Name);
         }
     }
 
@@ -128,7 +128,7 @@ internal sealed class CoreCluster : ISimulatedCluster, IAsyncDisposable
         }
     }
 
-    public void Call(int node, bool isCalled) => _nodes[node]!.Core.Elector.Call(isCalled);
+    public void Call(int node, bool isCalled) => _nodes[node]!.Core.Elector.RequestCampaign(isCalled);
 
     public async ValueTask DisposeAsync()
     {

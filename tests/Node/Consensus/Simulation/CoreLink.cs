@@ -15,7 +15,7 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to) : IPe
 
     public int StateVersion => EntryCodec.Format;
 
-    public bool TakesProposals => false;
+    public bool AcceptsProposals => false;
 
     public bool KnowsNames => true;
 
@@ -27,7 +27,7 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to) : IPe
     public async ValueTask<VoteReply> VoteAsync(VoteRequest request, CancellationToken token)
     {
         var reply = await AskAsync(
-            PeerChannel.Votes, other => other.Core.Elector.AnswerAsync(from.Name, request, other.Ended), token);
+            PeerChannel.Votes, other => other.Core.Elector.RespondAsync(from.Name, request, other.Ended), token);
         if (request.Kind != VoteKind.Before)
         {
             cluster.History.Note($"{from.Name} asks {History.NameOf(to)}: {request}, {reply}");
@@ -58,7 +58,7 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to) : IPe
     private async ValueTask<T> AskAsync<T>(
         PeerChannel channel, Func<CoreNode, ValueTask<T>> handle, CancellationToken token)
     {
-        using var turn = await _channels[(int)channel].TakeAsync(token);
+        using var turn = await _channels[(int)channel].AcquireAsync(token);
         while (true)
         {
             await from.Awake.WaitAsync(token);

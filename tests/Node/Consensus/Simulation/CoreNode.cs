@@ -117,7 +117,7 @@ internal sealed class CoreNode : ISimulatedNode, IAsyncDisposable
     {
         if (Leads)
         {
-            await Core.Proposer.ProposeAsync(TestCluster.Put("k", Name), Durability.Quorum, token, held: false);
+            await Core.Proposer.ProposeAsync(TestCluster.Put("k", Name), Durability.Quorum, token, deferred: false);
         }
     }
 

@@ -85,7 +85,7 @@ internal sealed class ModelNode : ISimulatedNode
         Disk = _disk,
         Voters = _cluster.Names,
         LastLeader = _lastLeader is { } leader ? _cluster.Names[leader] : null,
-        HeardAt = _heardAt,
+        LastContactAt = _heardAt,
     };
 
     /// <summary>The next process on this node's disk.</summary>
@@ -109,7 +109,7 @@ internal sealed class ModelNode : ISimulatedNode
         }
     }
 
-    public void Call(bool isCalled) => _cluster.After(default, this, () => _rules.IsCalled = isCalled);
+    public void Call(bool isCalled) => _cluster.After(default, this, () => _rules.IsCampaignRequested = isCalled);
 
     public void FindGone(int leader) => _rules.LeaderGone(_cluster.Names[leader], View, Now);
 
@@ -157,7 +157,7 @@ internal sealed class ModelNode : ISimulatedNode
 
     private string TakeOver(long term)
     {
-        var refusal = _rules.Order(term, View, Now);
+        var refusal = _rules.AcceptTakeOver(term, View, Now);
         if (refusal is null)
         {
             Stand();
@@ -195,7 +195,7 @@ internal sealed class ModelNode : ISimulatedNode
 
     private Reply? Answer(int candidate, VoteRequest request)
     {
-        var verdict = _rules.Answer(request, View, Now);
+        var verdict = _rules.Respond(request, View, Now);
         if (verdict != Verdict.Vote)
         {
             return new Reply(_term, verdict == Verdict.Agree);

@@ -21,7 +21,7 @@ internal sealed class SimulatedStorage : ICoreStorage, IAsyncDisposable
         Log = SimulatedLog.Open(disk);
         disk.CreateFolder("/members");
         Configurations = ConfigurationStore.Open(disk, "/members", stop);
-        Configurations.Begin(members);
+        Configurations.Initialize(members);
     }
 
     public SimulatedDisk Disk { get; }

@@ -38,7 +38,7 @@ public sealed partial class InstallCrashTests
                 var done = new Done();
                 var running = new SimulatedDisk();
                 await BeforeAsync(running, done);
-                StoreFolders.Open(running, Data).NoteDamage("a row can't be read");
+                StoreFolders.Open(running, Data).RecordDamage("a row can't be read");
 
                 // The note is on the disk when the process ends, whatever becomes of the machine then.
                 var disk = running.AfterCrash(Survival.Nothing);

@@ -122,7 +122,7 @@ public sealed partial class InstallCrashTests
             while (!incoming.IsComplete)
             {
                 var content = _contents[incoming.File].AsSpan((int)incoming.Offset);
-                incoming.Take(content[..Math.Min(1000, content.Length)]);
+                incoming.Append(content[..Math.Min(1000, content.Length)]);
             }
 
             before = folders.Current;
@@ -132,12 +132,12 @@ public sealed partial class InstallCrashTests
         done.Switched = true;
         if (folders.Pointer.IsLogBehind(log))
         {
-            await log.BeginAnewAsync(SnapshotIndex, SnapshotTerm);
+            await log.ResetAsync(SnapshotIndex, SnapshotTerm);
         }
 
         if (before is not null)
         {
-            await folders.RemoveWhenLeftAsync(before, Task.CompletedTask);
+            await folders.RemoveWhenReleasedAsync(before, Task.CompletedTask);
         }
 
         await AppendAsync(log, SnapshotTerm, 3);
@@ -203,7 +203,7 @@ public sealed partial class InstallCrashTests
         await using var log = SimulatedLog.Open(disk);
         if (folders.Pointer.IsLogBehind(log))
         {
-            await log.BeginAnewAsync(folders.Pointer.Index, folders.Pointer.Term);
+            await log.ResetAsync(folders.Pointer.Index, folders.Pointer.Term);
         }
 
         if (folders.Pointer.Index == 0)

@@ -87,7 +87,7 @@ public sealed class SnapshotFormatTests
     [Fact]
     public void An_answer_comes_out_as_it_went_in()
     {
-        var reply = new SnapshotReply(4, SnapshotAnswer.GoOn, 3, 1L << 40, "weil ß");
+        var reply = new SnapshotReply(4, SnapshotResponse.GoOn, 3, 1L << 40, "weil ß");
         Assert.Equal(reply, Frame.ReadSnapshotReply(Frame.SnapshotReply(reply).AsMemory(Frame.HeadLength)));
     }
 
@@ -131,7 +131,7 @@ public sealed class SnapshotFormatTests
             disk.Open($"/node/store.{rows}/CURRENT", DiskOpen.Create).Dispose();
         }
 
-        var removal = folders.RemoveWhenLeftAsync("/node/store.1", left.Task);
+        var removal = folders.RemoveWhenReleasedAsync("/node/store.1", left.Task);
         folders.CleanRows();
         Assert.Equal(["store.1", "store.2"], disk.ListFolders("/node").Order());
         left.SetResult();

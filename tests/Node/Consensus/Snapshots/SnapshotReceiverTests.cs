@@ -34,17 +34,17 @@ public sealed class SnapshotReceiverTests
     [Fact]
     public async Task All_files_are_received_in_order_and_installed_when_that_is_asked_for()
     {
-        Assert.Equal((SnapshotAnswer.GoOn, 0, 0L), await BeginAsync(_manifest));
-        Assert.Equal((SnapshotAnswer.GoOn, 0, 3L), await ChunkAsync(0, 0, 3));
-        Assert.Equal((SnapshotAnswer.GoOn, 1, 0L), await ChunkAsync(0, 3, 1));
-        Assert.Equal((SnapshotAnswer.GoOn, 2, 0L), await ChunkAsync(1, 0, 0));
-        Assert.Equal((SnapshotAnswer.GoOn, 2, 2000L), await ChunkAsync(2, 0, 2000));
+        Assert.Equal((SnapshotResponse.GoOn, 0, 0L), await BeginAsync(_manifest));
+        Assert.Equal((SnapshotResponse.GoOn, 0, 3L), await ChunkAsync(0, 0, 3));
+        Assert.Equal((SnapshotResponse.GoOn, 1, 0L), await ChunkAsync(0, 3, 1));
+        Assert.Equal((SnapshotResponse.GoOn, 2, 0L), await ChunkAsync(1, 0, 0));
+        Assert.Equal((SnapshotResponse.GoOn, 2, 2000L), await ChunkAsync(2, 0, 2000));
         Assert.Equal(new SnapshotProgress(9, 2004, 3004), _receiver.Progress);
-        Assert.Equal(SnapshotAnswer.GoOn, (await InstallAsync()).Answer);
-        Assert.Equal(SnapshotAnswer.Complete, (await ChunkAsync(2, 2000, 1000)).Answer);
+        Assert.Equal(SnapshotResponse.GoOn, (await InstallAsync()).Answer);
+        Assert.Equal(SnapshotResponse.Complete, (await ChunkAsync(2, 2000, 1000)).Answer);
         Assert.Empty(_installed);
 
-        Assert.Equal(SnapshotAnswer.Installed, (await InstallAsync()).Answer);
+        Assert.Equal(SnapshotResponse.Installed, (await InstallAsync()).Answer);
         Assert.Equal(["/node/store.1"], _installed);
         Assert.Null(_receiver.Progress);
         foreach (var (file, content) in _manifest.Files.Zip(_contents))
@@ -59,10 +59,10 @@ public sealed class SnapshotReceiverTests
         await BeginAsync(_manifest);
         var body = Chunk(_manifest.Id, 0, 0, _contents[0]);
         body.Span[^1] ^= 1;
-        await Assert.ThrowsAsync<InvalidDataException>(async () => await _receiver.AnswerAsync(FrameKind.SnapshotChunk, body, Cancellation));
+        await Assert.ThrowsAsync<InvalidDataException>(async () => await _receiver.RespondAsync(FrameKind.SnapshotChunk, body, Cancellation));
 
-        Assert.Equal((SnapshotAnswer.GoOn, 0, 0L), await BeginAsync(_manifest));
-        Assert.Equal((SnapshotAnswer.GoOn, 1, 0L), await ChunkAsync(0, 0, 4));
+        Assert.Equal((SnapshotResponse.GoOn, 0, 0L), await BeginAsync(_manifest));
+        Assert.Equal((SnapshotResponse.GoOn, 1, 0L), await ChunkAsync(0, 0, 4));
     }
 
     [Fact]
@@ -70,22 +70,22 @@ public sealed class SnapshotReceiverTests
     {
         await BeginAsync(_manifest);
         await Assert.ThrowsAsync<InvalidDataException>(
-            async () => await _receiver.AnswerAsync(FrameKind.SnapshotChunk, Chunk(_manifest.Id, 0, 0, new byte[5]), Cancellation));
-        Assert.Equal((SnapshotAnswer.GoOn, 0, 0L), await BeginAsync(_manifest));
+            async () => await _receiver.RespondAsync(FrameKind.SnapshotChunk, Chunk(_manifest.Id, 0, 0, new byte[5]), Cancellation));
+        Assert.Equal((SnapshotResponse.GoOn, 0, 0L), await BeginAsync(_manifest));
     }
 
     [Fact]
     public async Task Chunk_out_of_order_changes_nothing_and_is_told_the_wanted_one()
     {
         await BeginAsync(_manifest);
-        Assert.Equal((SnapshotAnswer.GoOn, 0, 0L), await ChunkAsync(0, 2, 2));
-        Assert.Equal((SnapshotAnswer.GoOn, 0, 0L), await ChunkAsync(2, 0, 10));
+        Assert.Equal((SnapshotResponse.GoOn, 0, 0L), await ChunkAsync(0, 2, 2));
+        Assert.Equal((SnapshotResponse.GoOn, 0, 0L), await ChunkAsync(2, 0, 10));
         await ChunkAsync(0, 0, 4);
-        Assert.Equal((SnapshotAnswer.GoOn, 1, 0L), await ChunkAsync(0, 0, 4));
-        Assert.Equal((SnapshotAnswer.GoOn, 1, 0L), await ChunkAsync(-1, 0, 0));
+        Assert.Equal((SnapshotResponse.GoOn, 1, 0L), await ChunkAsync(0, 0, 4));
+        Assert.Equal((SnapshotResponse.GoOn, 1, 0L), await ChunkAsync(-1, 0, 0));
         await ReceiveAllAsync();
-        Assert.Equal(SnapshotAnswer.Complete, (await ChunkAsync(3, 0, 0)).Answer);
-        Assert.Equal(SnapshotAnswer.Complete, (await ChunkAsync(2, 3000, 0)).Answer);
+        Assert.Equal(SnapshotResponse.Complete, (await ChunkAsync(3, 0, 0)).Answer);
+        Assert.Equal(SnapshotResponse.Complete, (await ChunkAsync(2, 3000, 0)).Answer);
         Assert.Equal(_contents[0], _disk.BytesOf("/node/store.1/CURRENT"));
     }
 
@@ -96,13 +96,13 @@ public sealed class SnapshotReceiverTests
         await ChunkAsync(0, 0, 4);
         await ChunkAsync(1, 0, 0);
         await ChunkAsync(2, 0, 1234);
-        Assert.Equal((SnapshotAnswer.GoOn, 2, 1234L), await BeginAsync(_manifest));
+        Assert.Equal((SnapshotResponse.GoOn, 2, 1234L), await BeginAsync(_manifest));
 
         var disk = _disk.AfterCrash(Survival.Nothing);
         (_folders, _receiver) = Start(disk);
-        Assert.Equal((SnapshotAnswer.GoOn, 2, 0L), await BeginAsync(_manifest));
+        Assert.Equal((SnapshotResponse.GoOn, 2, 0L), await BeginAsync(_manifest));
         await ReceiveAllAsync();
-        Assert.Equal(SnapshotAnswer.Installed, (await InstallAsync()).Answer);
+        Assert.Equal(SnapshotResponse.Installed, (await InstallAsync()).Answer);
         Assert.Equal(_contents[2], disk.BytesOf("/node/store.1/000001.sst"));
     }
 
@@ -112,7 +112,7 @@ public sealed class SnapshotReceiverTests
         await BeginAsync(_manifest);
         await ChunkAsync(0, 0, 4);
         var next = Manifest(8, "CURRENT", "EMPTY", "000009.sst");
-        Assert.Equal((SnapshotAnswer.GoOn, 0, 0L), await BeginAsync(next));
+        Assert.Equal((SnapshotResponse.GoOn, 0, 0L), await BeginAsync(next));
 
         var late = await AskAsync(FrameKind.SnapshotChunk, Chunk(_manifest.Id, 0, 0, _contents[0]));
         Assert.Equal("that snapshot was not begun here", late.Reason);
@@ -126,7 +126,7 @@ public sealed class SnapshotReceiverTests
     {
         await BeginAsync(_manifest);
         await ChunkAsync(0, 0, 4);
-        Assert.Equal((SnapshotAnswer.GoOn, 0, 0L), await BeginAsync(Manifest(7, "CURRENT", "OTHER", "000001.sst")));
+        Assert.Equal((SnapshotResponse.GoOn, 0, 0L), await BeginAsync(Manifest(7, "CURRENT", "OTHER", "000001.sst")));
     }
 
     [Fact]
@@ -141,7 +141,7 @@ public sealed class SnapshotReceiverTests
 
         static (long, string) Told(SnapshotReply reply)
         {
-            Assert.Equal(SnapshotAnswer.Refused, reply.Answer);
+            Assert.Equal(SnapshotResponse.Refused, reply.Response);
             return (reply.Term, reply.Reason);
         }
     }
@@ -153,7 +153,7 @@ public sealed class SnapshotReceiverTests
     {
         var calls = _disk.Calls;
         await Assert.ThrowsAsync<InvalidDataException>(
-            async () => await _receiver.AnswerAsync(FrameKind.SnapshotBegin, Begin(Manifest(7, one, other, "000001.sst")), Cancellation));
+            async () => await _receiver.RespondAsync(FrameKind.SnapshotBegin, Begin(Manifest(7, one, other, "000001.sst")), Cancellation));
         Assert.Equal((calls, null), (_disk.Calls, _folders.Incoming));
     }
 
@@ -161,7 +161,7 @@ public sealed class SnapshotReceiverTests
     public async Task Snapshot_that_the_node_has_already_is_not_received()
     {
         (_folders, _receiver) = Start(_disk, has: true);
-        Assert.Equal(SnapshotAnswer.Installed, (await BeginAsync(_manifest)).Answer);
+        Assert.Equal(SnapshotResponse.Installed, (await BeginAsync(_manifest)).Answer);
         Assert.Null(_folders.Incoming);
     }
 
@@ -173,7 +173,7 @@ public sealed class SnapshotReceiverTests
         _flaw = "its rows stand at entry 8";
         var reply = await AskAsync(FrameKind.SnapshotInstall, Install());
 
-        Assert.Equal((SnapshotAnswer.Refused, "its rows stand at entry 8"), (reply.Answer, reply.Reason));
+        Assert.Equal((SnapshotResponse.Refused, "its rows stand at entry 8"), (reply.Response, reply.Reason));
         Assert.Null(_folders.Incoming);
         Assert.Empty(_disk.Names());
     }
@@ -195,7 +195,7 @@ public sealed class SnapshotReceiverTests
                 {
                     (_folders, _receiver) = Start(disk);
                     reply = await AskAsync(FrameKind.SnapshotBegin, Begin(_manifest));
-                    isBegun = reply is { Answer: SnapshotAnswer.GoOn };
+                    isBegun = reply is { Response: SnapshotResponse.GoOn };
                     reply = isBegun
                         ? await AskAsync(FrameKind.SnapshotChunk, Chunk(_manifest.Id, 0, 0, _contents[0]))
                         : reply;
@@ -217,9 +217,9 @@ public sealed class SnapshotReceiverTests
                 }
                 else if (reply is { } told && full)
                 {
-                    Assert.Equal(SnapshotAnswer.Refused, told.Answer);
+                    Assert.Equal(SnapshotResponse.Refused, told.Response);
                     Assert.Null(_folders.Incoming);
-                    Assert.Equal(isBegun, _receiver.Progress is { Sent: 0, LacksRoom: true });
+                    Assert.Equal(isBegun, _receiver.Progress is { Sent: 0, LacksSpace: true });
                     isFull++;
                 }
             }
@@ -234,12 +234,12 @@ public sealed class SnapshotReceiverTests
 
         var refused = await AskAsync(FrameKind.SnapshotBegin, Begin(_manifest));
 
-        Assert.Equal(SnapshotAnswer.Refused, refused.Answer);
-        Assert.True(refused.LacksRoom);
+        Assert.Equal(SnapshotResponse.Refused, refused.Response);
+        Assert.True(refused.LacksSpace);
         Assert.Contains("empty data folder", refused.Reason, StringComparison.Ordinal);
-        Assert.Equal(new SnapshotProgress(9, 0, _manifest.Bytes) { LacksRoom = true }, _receiver.Progress);
+        Assert.Equal(new SnapshotProgress(9, 0, _manifest.Bytes) { LacksSpace = true }, _receiver.Progress);
         free++;
-        Assert.Equal(SnapshotAnswer.GoOn, (await AskAsync(FrameKind.SnapshotBegin, Begin(_manifest))).Answer);
+        Assert.Equal(SnapshotResponse.GoOn, (await AskAsync(FrameKind.SnapshotBegin, Begin(_manifest))).Response);
         Assert.Equal(new SnapshotProgress(9, 0, _manifest.Bytes), _receiver.Progress);
     }
 
@@ -259,7 +259,7 @@ public sealed class SnapshotReceiverTests
             new ConsensusMeasures(),
             NullLogger.Instance)
         {
-            Room = room,
+            DiskSpace = room,
         });
     }
 
@@ -276,21 +276,21 @@ public sealed class SnapshotReceiverTests
         }
     }
 
-    private async Task<(SnapshotAnswer Answer, int File, long Offset)> BeginAsync(SnapshotManifest manifest) =>
+    private async Task<(SnapshotResponse Answer, int File, long Offset)> BeginAsync(SnapshotManifest manifest) =>
         Wanted(await AskAsync(FrameKind.SnapshotBegin, Begin(manifest)));
 
-    private async Task<(SnapshotAnswer Answer, int File, long Offset)> ChunkAsync(int file, int offset, int length) =>
+    private async Task<(SnapshotResponse Answer, int File, long Offset)> ChunkAsync(int file, int offset, int length) =>
         Wanted(await AskAsync(
             FrameKind.SnapshotChunk,
             Chunk(_manifest.Id, file, offset, file is >= 0 and < 3 ? _contents[file].AsSpan(offset, length) : new byte[length])));
 
-    private async Task<(SnapshotAnswer Answer, int File, long Offset)> InstallAsync() =>
+    private async Task<(SnapshotResponse Answer, int File, long Offset)> InstallAsync() =>
         Wanted(await AskAsync(FrameKind.SnapshotInstall, Install()));
 
     private async Task<SnapshotReply> AskAsync(FrameKind kind, ReadOnlyMemory<byte> body) =>
-        Frame.ReadSnapshotReply((await _receiver.AnswerAsync(kind, body, Cancellation)).AsMemory(Frame.HeadLength));
+        Frame.ReadSnapshotReply((await _receiver.RespondAsync(kind, body, Cancellation)).AsMemory(Frame.HeadLength));
 
-    private static (SnapshotAnswer, int, long) Wanted(SnapshotReply reply) => (reply.Answer, reply.File, reply.Offset);
+    private static (SnapshotResponse, int, long) Wanted(SnapshotReply reply) => (reply.Response, reply.File, reply.Offset);
 
     private static ReadOnlyMemory<byte> Install() => Frame.SnapshotInstall(Term, _manifest.Id).AsMemory(Frame.HeadLength);
 

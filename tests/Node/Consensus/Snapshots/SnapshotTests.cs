@@ -35,11 +35,11 @@ public sealed class SnapshotTests
         await cluster.StopAsync(late);
         await WriteUntilCutAsync(leader, 1);
 
-        await cluster.StartAsync(late, with: one => one with { Room = () => new Room(1 << 30, 0, 0, 0, IsLow: false) });
+        await cluster.StartAsync(late, with: one => one with { DiskSpace = () => new Room(1 << 30, 0, 0, 0, IsLow: false) });
 
         await UntilAsync(() => SnapshotOf(cluster[late], late) is { Sent: 0 }, "the follower waits for a snapshot");
-        var broken = measures.SnapshotsBroken.Count;
-        await UntilAsync(() => measures.SnapshotsBroken.Count > broken || Copies().Length == 0, "it is refused");
+        var broken = measures.SnapshotsInterrupted.Count;
+        await UntilAsync(() => measures.SnapshotsInterrupted.Count > broken || Copies().Length == 0, "it is refused");
         Assert.Empty(Copies());
 
         string[] Copies() => Directory.GetDirectories(cluster.FolderOf(leader.Status.Self.Id), "copy.*");
@@ -91,7 +91,7 @@ public sealed class SnapshotTests
     public async Task A_snapshot_on_its_way_acknowledges_nothing_though_two_of_five_are_dead()
     {
         // So slow that the snapshot is certainly still on its way when the writes are judged.
-        await using var cluster = await TestCluster.StartAsync(5, options => Often(options) with { SnapshotBytesPerSecond = 64 << 10, SnapshotBytesAtOnce = 0 });
+        await using var cluster = await TestCluster.StartAsync(5, options => Often(options) with { SnapshotBytesPerSecond = 64 << 10, SnapshotBurstBytes = 0 });
         var leader = await cluster.LeaderAsync(Cancellation);
         var others = cluster.Members.Where(member => member != leader.Status.Self).Select(member => member.Id).ToArray();
         await cluster.StopAsync(others[0]);
@@ -116,7 +116,7 @@ public sealed class SnapshotTests
     [Fact, Long]
     public async Task A_transfer_that_broke_off_goes_on_where_it_was()
     {
-        await using var cluster = await TestCluster.StartAsync(3, options => Often(options) with { SnapshotBytesPerSecond = 512 << 10, SnapshotBytesAtOnce = 0 });
+        await using var cluster = await TestCluster.StartAsync(3, options => Often(options) with { SnapshotBytesPerSecond = 512 << 10, SnapshotBurstBytes = 0 });
         var leader = await cluster.LeaderAsync(Cancellation);
         var late = Other(cluster, leader);
         await cluster.StopAsync(late);
@@ -215,7 +215,7 @@ public sealed class SnapshotTests
 
     /// <summary>A snapshot every mebibyte of log, and nothing of the log kept behind it.</summary>
     private static ConsensusOptions Often(ConsensusOptions options) =>
-        options with { SnapshotBytes = 1 << 20, KeptLogBytes = 0, MaximumBatchesUnderWay = 4 };
+        options with { SnapshotBytes = 1 << 20, RetainedLogBytes = 0, MaximumBatchesInFlight = 4 };
 
     private static string Other(TestCluster cluster, ConsensusNode leader) =>
         cluster.Members.First(member => member != leader.Status.Self).Id;

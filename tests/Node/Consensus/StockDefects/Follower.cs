@@ -36,7 +36,7 @@ internal abstract class Follower : IAsyncDisposable
             HeartbeatInterval = TimeSpan.FromMilliseconds(1),
         };
         var peers = Members.Table(options, _ => null, () => log.Term);
-        _raft = new RaftNode(options, peers, mayStand: isLoyal, (code, why) => fatal.Add((code, why)), NullLogger.Instance) { AuditTrail = log };
+        _raft = new RaftNode(options, peers, mayCampaign: isLoyal, (code, why) => fatal.Add((code, why)), NullLogger.Instance) { AuditTrail = log };
     }
 
     /// <summary>The code that the process ended itself with; null while it goes on.</summary>

@@ -82,7 +82,7 @@ public sealed class LeaderDefects
 
     [Fact]
     public async Task Defect_5_A_leader_that_was_deposed_unawares_confirms_nothing() =>
-        Assert.Null(await AskDeposedAsync(nodes => nodes.Proof.AskAsync(Cancellation)));
+        Assert.Null(await AskDeposedAsync(nodes => nodes.Proof.GetAsync(Cancellation)));
 
     [Fact]
     public async Task Defect_5_In_the_library_a_deposed_leader_hands_out_its_commit_index() =>

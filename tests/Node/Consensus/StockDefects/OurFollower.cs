@@ -32,7 +32,7 @@ internal sealed class OurFollower : Follower
         var configurations = Members.Configured(members, new SimulatedDisk());
         var options = new ConsensusOptions { Self = members[0], Members = [.. members], ClusterId = 1 };
         var peers = Members.Table(options, _ => null, () => votes.Term);
-        return PersistentLog.Over(
+        return PersistentLog.Create(
             "n1", log, votes, new CommitProgress(0), configurations, new QuorumRules("n1", log, configurations, peers));
     }
 

@@ -46,7 +46,7 @@ public sealed class PreVoteDefect
     {
         await using var cluster = await ScriptedCluster.LeadAsync(3);
         await cluster.HearOfLeaderAsync(term: 3);
-        cluster.Raft.ForgetHearing();
+        cluster.Raft.ForgetLeaderContact();
         IClusterMember candidate = cluster.Raft.Members.First(member => member.IsRemote);
         object[] question = [candidate.Id, term + 1, cluster.LastIndex + 1, 1L, 0, Cancellation];
 

@@ -35,7 +35,7 @@ public sealed class AuditLogTests : IDisposable
     public async Task Actions_at_the_same_time_never_share_a_line()
     {
         using var log = new AuditLog(File, 1 << 20, "n1", TimeProvider.System);
-        await Task.WhenAll(Enumerable.Range(0, 40).Select(at => Task.Run(() => log.NoteAsync(Action($"{at}")).AsTask())));
+        await Task.WhenAll(Enumerable.Range(0, 40).Select(at => Task.Run(() => log.RecordAsync(Action($"{at}")).AsTask())));
 
         Assert.Equal(40, Lines().Count);
     }
@@ -46,11 +46,11 @@ public sealed class AuditLogTests : IDisposable
         using var log = new AuditLog(File, 700, "n1", TimeProvider.System);
         for (var at = 0; at < 60; at++)
         {
-            await log.NoteAsync(Action($"number {at} {new string('x', 100)}"));
+            await log.RecordAsync(Action($"number {at} {new string('x', 100)}"));
         }
 
         var files = Directory.EnumerateFiles(_folder.Path).Select(Path.GetFileName).Order().ToList();
-        Assert.Equal(["audit.jsonl", .. Enumerable.Range(1, AuditFile.Old).Select(at => $"audit.jsonl.{at}")], files);
+        Assert.Equal(["audit.jsonl", .. Enumerable.Range(1, AuditFile.MaxRotatedFiles).Select(at => $"audit.jsonl.{at}")], files);
         Assert.All(files, file => Assert.InRange(new FileInfo(_folder.Sub(file!)).Length, 1, 700));
         Assert.Contains("number 59", System.IO.File.ReadAllText(File), StringComparison.Ordinal);
     }
@@ -60,7 +60,7 @@ public sealed class AuditLogTests : IDisposable
     {
         await System.IO.File.WriteAllTextAsync(File, "{\"phase\":\"requ", TestContext.Current.CancellationToken);
         using var log = new AuditLog(File, 1 << 20, "n1", TimeProvider.System);
-        await log.NoteAsync(Action("x"));
+        await log.RecordAsync(Action("x"));
 
         var lines = System.IO.File.ReadAllLines(File);
         Assert.Equal((2, "{\"phase\":\"requ"), (lines.Length, lines[0]));

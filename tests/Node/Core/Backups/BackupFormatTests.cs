@@ -26,7 +26,7 @@ public sealed class BackupFormatTests : IDisposable
         await File.WriteAllTextAsync(
             _folder.Sub("CURRENT"), "MANIFEST-000004\n", TestContext.Current.CancellationToken);
         using var writer = new BackupWriter(written);
-        using var copies = new BackupCopies(new Pages([1, 2], [], [3]), file: null);
+        using var copies = new BackupReplicas(new Pages([1, 2], [], [3]), file: null);
         var header = copies.AddTo(Header(new BackupFile("CURRENT", 16)));
         await BackupContent.WriteFullAsync(writer, header, _folder.Path, TestContext.Current.CancellationToken, copies);
         var whole = written.ToArray();
@@ -167,13 +167,13 @@ public sealed class BackupFormatTests : IDisposable
         await writer.BeginAsync(header, TestContext.Current.CancellationToken);
         Assert.False(encoder.TryTake(out _));
         Assert.True(encoder.TryTakeLast(out var piece));
-        await writer.PieceAsync(piece, TestContext.Current.CancellationToken);
+        await writer.WritePieceAsync(piece, TestContext.Current.CancellationToken);
         Assert.False(encoder.TryTakeLast(out _));
         await writer.EndAsync(TestContext.Current.CancellationToken);
         return written.ToArray();
     }
 
-    private sealed class Pages(params byte[][] pages) : ICopyRows
+    private sealed class Pages(params byte[][] pages) : IReplicaRows
     {
         public System.Collections.Immutable.ImmutableArray<long> Tables => [7];
 

@@ -65,7 +65,7 @@ public sealed class IncrementTests : IDisposable
         Assert.Equal(at[12], restored.Applied);
         Assert.Equal("v 11", restored.Value("k"));
         using var view = restored.Read();
-        Assert.Equal(12, view.KeptSince(0).Count());
+        Assert.Equal(12, view.OutcomesStoredSince(0).Count());
     }
 
     [Fact]
@@ -115,7 +115,7 @@ public sealed class IncrementTests : IDisposable
         using var folder = new TemporaryFolder();
         using var store = RowStore.Open(folder.Sub("store"));
         // An increment does not say when the store's format was raised, and the formats keep versions in different places.
-        store.DoEncoded(EntryCodec.EncodeTransactionOf(EntryFormats.OfNewestStore, Transaction.Of()));
+        store.DoEncoded(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfNewestStore, Transaction.Of()));
         for (var i = 0; i < 5; i++)
         {
             // The leases that random operations write as rows are 1 to 3: no other may get these numbers.
@@ -165,7 +165,7 @@ public sealed class IncrementTests : IDisposable
     private static List<string> Dump(string folder, Family family)
     {
         var pairs = new List<string>();
-        var database = StoreCheckpoint.OpenToLook(folder);
+        var database = StoreCheckpoint.OpenReadOnly(folder);
         using (var cursor = new Cursor(database, family, 0, [], []))
         {
             for (var stands = cursor.First(); stands; stands = cursor.Next())

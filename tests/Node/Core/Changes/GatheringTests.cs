@@ -25,7 +25,7 @@ public sealed class GatheringTests
     [Fact]
     public void A_long_idle_time_pays_for_a_short_burst_only()
     {
-        var (rests, pass) = (new Gathering(), TimeSpan.FromMilliseconds(10));
+        var (rests, pass) = (new CoalescingDelay(), TimeSpan.FromMilliseconds(10));
         _ = rests.Next(pass, TimeSpan.FromHours(1));
 
         Assert.Equal(TimeSpan.Zero, rests.Next(pass, TimeSpan.Zero));
@@ -34,7 +34,7 @@ public sealed class GatheringTests
 
     private static double[] Rests(double idle, params double[] passes)
     {
-        var rests = new Gathering();
+        var rests = new CoalescingDelay();
         return [.. passes.Select(took => rests.Next(TimeSpan.FromMilliseconds(took), TimeSpan.FromMilliseconds(idle)).TotalMilliseconds)];
     }
 }

@@ -13,7 +13,7 @@ public sealed class RecentEventsTests
     public void Older_events_go_when_newer_ones_need_the_room()
     {
         var events = Events(10, 1_000);
-        var recent = new RecentEvents(most: 3 * events[^1].Length);
+        var recent = new RecentEvents(maxBytes: 3 * events[^1].Length);
         for (var revision = 1; revision <= 10; revision++)
         {
             recent.Add(revision, events[revision - 1]);
@@ -30,7 +30,7 @@ public sealed class RecentEventsTests
     public void Newest_event_is_kept_at_any_length_and_other_revisions_cost_nothing()
     {
         var events = Events(2, 10_000);
-        var recent = new RecentEvents(most: 100);
+        var recent = new RecentEvents(maxBytes: 100);
         recent.Add(1, events[0]);
         Assert.True(recent.TryGet(1, out _));
         recent.Add(2, null);
@@ -47,7 +47,7 @@ public sealed class RecentEventsTests
     [Fact]
     public void Buffer_begins_anew_where_it_is_told_to()
     {
-        var recent = new RecentEvents(most: 1_000);
+        var recent = new RecentEvents(maxBytes: 1_000);
         recent.Add(1, null);
         recent.Restart(7);
         Assert.False(recent.TryGet(1, out _));
@@ -60,7 +60,7 @@ public sealed class RecentEventsTests
     {
         using var folder = new TemporaryFolder();
         using var store = RowStore.Open(folder.Sub("rows"));
-        using var maker = new RenderedEvent.Maker();
+        using var maker = new RenderedEvent.Renderer();
         for (var row = 0; row < count; row++)
         {
             store.Do(Put($"k{row:00}", new string('v', length)));
@@ -71,7 +71,7 @@ public sealed class RecentEventsTests
         using var walk = reader.Changes(new ChangePlace(1));
         while (walk.NextTransaction())
         {
-            events.Add(maker.Make(walk)!);
+            events.Add(maker.Render(walk)!);
         }
 
         return events;

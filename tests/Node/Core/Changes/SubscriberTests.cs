@@ -16,8 +16,8 @@ public sealed class SubscriberTests
         { [5], 5, 5, [5] },
         { [5, 7, 9], 9, 5, [5, 7, 9] },
         { [5, 7, 9], 8, 5, [5, 7] },
-        { [.. Range(1, Subscriber.Few)], 99, 1, [.. Range(1, Subscriber.Few)] },
-        { [.. Range(1, Subscriber.Few + 1)], 99, 1, [] },
+        { [.. Range(1, Subscriber.MaxExactMarks)], 99, 1, [.. Range(1, Subscriber.MaxExactMarks)] },
+        { [.. Range(1, Subscriber.MaxExactMarks + 1)], 99, 1, [] },
     };
 
     [Theory]
@@ -28,7 +28,7 @@ public sealed class SubscriberTests
         reader.Begin(1);
         Array.ForEach(marks, reader.Mark);
 
-        Assert.Equal(from, reader.Take(reached, _few));
+        Assert.Equal(from, reader.TakeMarks(reached, _few));
         Assert.Equal(few, _few);
     }
 
@@ -41,11 +41,11 @@ public sealed class SubscriberTests
         reader.Mark(9);
 
         // The hub has passed on 7, and is at 9: that is not to be forgotten with the rest.
-        Assert.Equal(5, reader.Take(7, _few));
-        Assert.Equal(0, reader.Take(7, _few));
-        Assert.Equal(9, reader.Take(9, _few));
+        Assert.Equal(5, reader.TakeMarks(7, _few));
+        Assert.Equal(0, reader.TakeMarks(7, _few));
+        Assert.Equal(9, reader.TakeMarks(9, _few));
         Assert.Equal([9], _few);
-        Assert.Equal(0, reader.Take(9, _few));
+        Assert.Equal(0, reader.TakeMarks(9, _few));
     }
 
     [Fact]
@@ -53,16 +53,16 @@ public sealed class SubscriberTests
     {
         var reader = new Subscriber(new ChangeFilter());
         reader.Begin(1);
-        foreach (var revision in Range(1, Subscriber.Few + 1))
+        foreach (var revision in Range(1, Subscriber.MaxExactMarks + 1))
         {
             reader.Mark(revision);
         }
 
-        Assert.Equal(1, reader.Take(7, _few));
-        Assert.Equal(8, reader.Take(99, _few));
+        Assert.Equal(1, reader.TakeMarks(7, _few));
+        Assert.Equal(8, reader.TakeMarks(99, _few));
         Assert.Empty(_few);
         reader.Mark(100);
-        Assert.Equal(100, reader.Take(100, _few));
+        Assert.Equal(100, reader.TakeMarks(100, _few));
         Assert.Equal([100], _few);
     }
 
@@ -87,7 +87,7 @@ public sealed class SubscriberTests
             // The hub passes on what it has read up to some revision, and may have read further.
             passed = Math.Max(passed, revision - by);
             var due = open.Where(marked => marked <= passed).ToList();
-            var from = reader.Take(passed, few);
+            var from = reader.TakeMarks(passed, few);
             Assert.True(due.Count == 0 || from > 0);
             Assert.True(few.Count > 0 ? due.SequenceEqual(few) : due.TrueForAll(marked => marked >= from));
             open.RemoveAll(marked => marked <= passed);

@@ -18,11 +18,11 @@ public sealed class FreshnessTests
         var late = clock.GetTimestamp();
         clock.Advance(TimeSpan.FromMilliseconds(20));
 
-        freshness.Note(new ReadIndex(9, late));
+        freshness.Record(new ReadIndex(9, late));
         Assert.Equal(TimeSpan.FromMilliseconds(20), freshness.Staleness);
 
         // A proof that began before and arrives after says nothing new.
-        freshness.Note(new ReadIndex(8, early));
+        freshness.Record(new ReadIndex(8, early));
         Assert.Equal(TimeSpan.FromMilliseconds(20), freshness.Staleness);
 
         clock.Advance(TimeSpan.FromMilliseconds(5));

@@ -36,11 +36,11 @@ public sealed class LongReadsTests
         await Task.Yield();
         Assert.True(Thread.CurrentThread.IsThreadPoolThread);
 
-        while (!pace.IsOver)
+        while (!pace.ShouldYield)
         {
         }
 
-        await pace.GoOnAsync(CancellationToken.None);
+        await pace.YieldAsync(CancellationToken.None);
         Assert.False(Thread.CurrentThread.IsThreadPoolThread);
 
         await pace.EndAsync();
@@ -59,9 +59,9 @@ public sealed class LongReadsTests
             var pace = new Pace(threads);
             while (Array.Exists(steps, step => step < 3))
             {
-                if (pace.IsOver)
+                if (pace.ShouldYield)
                 {
-                    await pace.GoOnAsync(CancellationToken.None);
+                    await pace.YieldAsync(CancellationToken.None);
                     steps[own]++;
                 }
             }
@@ -75,10 +75,10 @@ public sealed class LongReadsTests
     {
         var threads = new LongReads(1);
         var pace = new Pace(threads);
-        await pace.GoOnAsync(CancellationToken.None);
+        await pace.YieldAsync(CancellationToken.None);
         threads.Dispose();
 
-        await pace.GoOnAsync(CancellationToken.None);
+        await pace.YieldAsync(CancellationToken.None);
 
         Assert.True(pace.IsLong);
     }
@@ -90,6 +90,6 @@ public sealed class LongReadsTests
         using var left = new CancellationTokenSource();
         await left.CancelAsync();
 
-        Assert.Throws<OperationCanceledException>(() => new Pace(threads).GoOnAsync(left.Token));
+        Assert.Throws<OperationCanceledException>(() => new Pace(threads).YieldAsync(left.Token));
     }
 }

@@ -15,7 +15,7 @@ public sealed class ReadGateTests
         pair.Follower.Consensus.IsCutOff = true;
 
         Assert.Equal(
-            Passage.Open, await pair.Gate.OpenAsync(new ReadFreshness(ReadConsistency.Local, 0, default), _over));
+            ReadGateResult.Open, await pair.Gate.OpenAsync(new ReadFreshness(ReadConsistency.Local, 0, default), _over));
     }
 
     [Fact]
@@ -27,25 +27,25 @@ public sealed class ReadGateTests
         await pair.Leader.PutAsync("a", "w");
 
         Assert.Equal(
-            Passage.Open, await pair.Gate.OpenAsync(new ReadFreshness(ReadConsistency.Session, 1, default), _over));
-        Assert.Equal(Passage.NotCaughtUp,
+            ReadGateResult.Open, await pair.Gate.OpenAsync(new ReadFreshness(ReadConsistency.Session, 1, default), _over));
+        Assert.Equal(ReadGateResult.NotCaughtUp,
             await pair.Gate.OpenAsync(new ReadFreshness(ReadConsistency.Session, 2, default), _over));
 
         var waiting = pair.Gate.OpenAsync(
             new ReadFreshness(ReadConsistency.Session, 2, default), CancellationToken.None).AsTask();
         Assert.False(waiting.IsCompleted);
         pair.Follower.Consensus.Reconnect();
-        Assert.Equal(Passage.Open, await waiting);
+        Assert.Equal(ReadGateResult.Open, await waiting);
     }
 
     [Fact]
     public async Task A_linearizable_read_needs_a_proof_of_its_own()
     {
         await using var pair = await PairAsync();
-        Assert.Equal(Passage.Open, await pair.Gate.OpenAsync(default, CancellationToken.None));
+        Assert.Equal(ReadGateResult.Open, await pair.Gate.OpenAsync(default, CancellationToken.None));
         pair.Follower.Consensus.IsCutOff = true;
 
-        Assert.Equal(Passage.NoLeader, await pair.Gate.OpenAsync(default, _over));
+        Assert.Equal(ReadGateResult.NoLeader, await pair.Gate.OpenAsync(default, _over));
     }
 
     [Fact]
@@ -55,9 +55,9 @@ public sealed class ReadGateTests
         await pair.Gate.ConfirmAsync(CancellationToken.None);
         pair.Follower.Consensus.IsCutOff = true;
 
-        Assert.Equal(Passage.Open, await pair.Gate.OpenAsync(
+        Assert.Equal(ReadGateResult.Open, await pair.Gate.OpenAsync(
             new ReadFreshness(ReadConsistency.Bounded, 0, TimeSpan.FromHours(1)), _over));
-        Assert.Equal(Passage.NoLeader, await pair.Gate.OpenAsync(
+        Assert.Equal(ReadGateResult.NoLeader, await pair.Gate.OpenAsync(
             new ReadFreshness(ReadConsistency.Bounded, 0, TimeSpan.Zero), _over));
     }
 

@@ -90,7 +90,7 @@ public sealed class LeaseBookTests
 
                     break;
                 case Act.LetGo:
-                    book.LetGo(id, now);
+                    book.ReleaseHold(id, now);
                     if (lease is { Holds: > 0 })
                     {
                         lease.Holds--;
@@ -125,7 +125,7 @@ public sealed class LeaseBookTests
             foreach (var (known, entry) in plain)
             {
                 var ends = entry.Holds > 0 ? Later(entry.Ends, now + entry.Term) : entry.Ends;
-                Assert.Equal((entry.Term, ends, entry.IsEnding), book.Look(known, now));
+                Assert.Equal((entry.Term, ends, entry.IsEnding), book.Find(known, now));
             }
 
             // Never too late: whatever can end is looked at in time.
@@ -147,7 +147,7 @@ public sealed class LeaseBookTests
         }
 
         Assert.Equal(0, book.Count);
-        Assert.InRange(book.Places, 0, 1025);
+        Assert.InRange(book.HeapSize, 0, 1025);
     }
 
     [Fact]

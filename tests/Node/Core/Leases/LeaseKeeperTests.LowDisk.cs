@@ -29,7 +29,7 @@ public sealed partial class LeaseKeeperTests
         LeaveOnDisk(leader, 10 * LongRow);
         for (var ended = leader.EndedAsync(large); !ended.IsCompleted; await Task.Yield())
         {
-            leader.Time.Advance(LeaseKeeper.Pause);
+            leader.Time.Advance(LeaseService.Pause);
         }
 
         Assert.Empty(leader.Store.Keys(KeyRange.All));
@@ -60,8 +60,8 @@ public sealed partial class LeaseKeeperTests
             new Operation.Put("kv", Entries.Bytes(key), new byte[length], null, new LeaseChoice(lease, 0)))));
 
     /// <summary>Leaves a low disk so many bytes beside the half of the reserve that expiry spares.</summary>
-    private static void LeaveOnDisk(Leader leader, long bytes) => leader.Consensus.Room = new EntryRoom(
+    private static void LeaveOnDisk(Leader leader, long bytes) => leader.Consensus.Room = new DiskAdmission(
         "n1", leader.Store,
-        _ => new Room(1L << 40, leader.Store.Unwritten + (1L << 29) + bytes, 1L << 30, 0, IsLow: true),
+        _ => new Room(1L << 40, leader.Store.UnflushedBytes + (1L << 29) + bytes, 1L << 30, 0, IsLow: true),
         static () => null);
 }

@@ -24,7 +24,7 @@ public sealed partial class LeaseKeeperTests
         await using var leader = await Leader.StartAsync();
         var id = await leader.GrantAsync();
         leader.Time.Advance(Term - Moment);
-        Assert.Equal(new LeaseAnswer.Alive(Term, Moment), await leader.Keeper.LookAsync(id, Cancellation));
+        Assert.Equal(new LeaseAnswer.Alive(Term, Moment), await leader.Keeper.GetAsync(id, Cancellation));
 
         leader.Time.Advance(Moment);
 
@@ -93,7 +93,7 @@ public sealed partial class LeaseKeeperTests
         leader.Consensus.Lead();
         await leader.LeadsAsync();
 
-        Assert.Equal(new LeaseAnswer.Alive(Term, Term), await leader.Keeper.LookAsync(id, Cancellation));
+        Assert.Equal(new LeaseAnswer.Alive(Term, Term), await leader.Keeper.GetAsync(id, Cancellation));
         leader.Time.Advance(Term - Moment);
         Assert.Equal([id], leader.Leases());
         leader.Time.Advance(Moment);
@@ -142,7 +142,7 @@ public sealed partial class LeaseKeeperTests
         await proposed;
 
         Assert.IsType<LeaseAnswer.Ending>(await leader.Keeper.KeepAliveAsync(id, Cancellation));
-        Assert.IsType<LeaseAnswer.Ending>(await leader.Keeper.LookAsync(id, Cancellation));
+        Assert.IsType<LeaseAnswer.Ending>(await leader.Keeper.GetAsync(id, Cancellation));
         Assert.Null(await leader.Keeper.HoldAsync(id, Cancellation));
 
         // It is proposed again, for nobody knows whether it will be done.
@@ -160,7 +160,7 @@ public sealed partial class LeaseKeeperTests
         var proposed = leader.Answer(new Proposal.Unknown("lost"));
         leader.Time.Advance(Term);
         await proposed;
-        Assert.IsType<LeaseAnswer.Ending>(await leader.Keeper.LookAsync(Id, Cancellation));
+        Assert.IsType<LeaseAnswer.Ending>(await leader.Keeper.GetAsync(Id, Cancellation));
 
         // Somebody revokes it, and somebody chooses its id.
         leader.Consensus.Apply([EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([Id], Term: 0)))]);
@@ -214,7 +214,7 @@ public sealed partial class LeaseKeeperTests
 
         second!.Dispose();
 
-        Assert.Equal(new LeaseAnswer.Alive(Term, Term), await leader.Keeper.LookAsync(id, Cancellation));
+        Assert.Equal(new LeaseAnswer.Alive(Term, Term), await leader.Keeper.GetAsync(id, Cancellation));
         leader.Time.Advance(Term);
         await leader.EndedAsync(id);
     }
@@ -238,7 +238,7 @@ public sealed partial class LeaseKeeperTests
         var (timers, proposed, revision) = (leader.Time.Made, leader.Consensus.Proposed, leader.Store.Applied.Revision);
         Assert.Single(leader.Time.Due);
         leader.Time.Advance(Term / 2);
-        var entries = (Many - kept.Count + LeaseKeeper.MostAtOnce - 1) / LeaseKeeper.MostAtOnce;
+        var entries = (Many - kept.Count + LeaseService.MaxLeasesPerEntry - 1) / LeaseService.MaxLeasesPerEntry;
         await leader.Consensus.WaitForRevisionAsync(revision + entries, Cancellation);
 
         Assert.Equal(kept, leader.Leases());
@@ -312,7 +312,7 @@ public sealed partial class LeaseKeeperTests
             Store = RowStore.Open(Path.Combine(_folder.Path, "rows"));
             var member = TestNode.Members(1)[0];
             Consensus = new TestConsensus(member, [member], Store, Time);
-            Keeper = new LeaseKeeper(Consensus, Store, Time, failed => Assert.Fail(failed.Message));
+            Keeper = new LeaseService(Consensus, Store, Time, failed => Assert.Fail(failed.Message));
             Store.LeaseListener = Keeper;
         }
 
@@ -322,7 +322,7 @@ public sealed partial class LeaseKeeperTests
 
         public TestConsensus Consensus { get; }
 
-        public LeaseKeeper Keeper { get; }
+        public LeaseService Keeper { get; }
 
         public static async Task<Leader> StartAsync()
         {
@@ -336,7 +336,7 @@ public sealed partial class LeaseKeeperTests
         /// <summary>Waits until the keeper counts for the term in which this node leads.</summary>
         public async Task LeadsAsync()
         {
-            while (Keeper.CountsIn != Consensus.LedTerm)
+            while (Keeper.LoadedTerm != Consensus.LedTerm)
             {
                 await Task.Yield();
             }
@@ -385,7 +385,7 @@ public sealed partial class LeaseKeeperTests
             while (!isSo())
             {
                 Cancellation.ThrowIfCancellationRequested();
-                Time.Advance(by ?? LeaseKeeper.Pause);
+                Time.Advance(by ?? LeaseService.Pause);
                 await Task.Yield();
             }
         }

@@ -302,7 +302,7 @@ public sealed class DocumentTests : IAsyncLifetime
         }
 
         await bob.SeeAsync(Updates.Insert(1, 0, typed));
-        await TestSites.UntilAsync(() => Task.FromResult(west.RowsOf("t").Count < Folding.LeastUpdates / 2));
+        await TestSites.UntilAsync(() => Task.FromResult(west.RowsOf("t").Count < FoldScheduler.MinUpdates / 2));
         using var later = await TestEditor.OpenAsync(west, "t/plan");
         await later.SeeAsync(Updates.Insert(1, 0, typed));
         await bob.SaveAsync(Updates.Insert(2, 1));

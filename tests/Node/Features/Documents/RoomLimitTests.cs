@@ -76,14 +76,14 @@ public sealed class RoomLimitTests : RoomTestBase
 
     [Theory]
     [InlineData(false, 1)]
-    [InlineData(true, Folding.LeastUpdates)]
+    [InlineData(true, FoldScheduler.MinUpdates)]
     public void Collected_state_replaces_rows_unless_versions_are_kept(bool keepsVersions, int rows)
     {
         Apply(keepsVersions ? [new RowChange(DocumentRow.KeepVersionsId, "{}"u8.ToArray())] : []);
         var editor = Join();
-        Type(editor, Folding.LeastUpdates);
+        Type(editor, FoldScheduler.MinUpdates);
 
-        Send(editor, Updates.Answer(Updates.Collected(1, Folding.LeastUpdates)));
+        Send(editor, Updates.Answer(Updates.Collected(1, FoldScheduler.MinUpdates)));
         Commit();
 
         var withContent = Rows.Values.Count(row => DocumentRow.Read(row) is [{ Outline.Collected: null }]);
@@ -151,9 +151,9 @@ public sealed class RoomLimitTests : RoomTestBase
         var ranges = Enumerable.Range(0, DocumentLimits.Ranges + 1).Select(client => new ClockRange(client, 0, 1));
         var update = new DocumentUpdate(Updates.Empty, new UpdateOutline(new([]), new([.. ranges])));
 
-        Room.Receive(editor, new EditorMessage.Edit(update, IsAnswer: false));
+        Room.Receive(editor, new EditorMessage.Edit(update, IsResponse: false));
         Commit();
-        Room.Receive(editor, new EditorMessage.Edit(update, IsAnswer: true));
+        Room.Receive(editor, new EditorMessage.Edit(update, IsResponse: true));
         Commit();
 
         Assert.Empty(Rows);

@@ -103,7 +103,7 @@ internal sealed class RoomModel
         Disconnect(person);
         person.Site.Room.Join(person.Editor = new Editor(mayWrite: true));
         person.Up.Clear();
-        person.Up.Enqueue(Messages.AskForNews(person.State.Items));
+        person.Up.Enqueue(Messages.OfSyncRequest(person.State.Items));
     }
 
     private static void Disconnect(Person person)

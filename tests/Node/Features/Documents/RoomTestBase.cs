@@ -87,7 +87,7 @@ public abstract class RoomTestBase
 
             Committed.Add(write);
             Apply([.. changes]);
-            Room.Finish(write, refusal: null);
+            Room.Finish(write, rejection: null);
         }
     }
 }

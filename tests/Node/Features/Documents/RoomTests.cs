@@ -73,7 +73,7 @@ public sealed class RoomTests : RoomTestBase
     public void Silent_editor_is_passed_over_after_thirty_seconds()
     {
         Editor[] editors = [Join(), Join()];
-        Type(editors[0], Folding.LeastUpdates);
+        Type(editors[0], FoldScheduler.MinUpdates);
         var silent = Assert.Single(editors, editor => Got(editor).OfType<EditorMessage.WhatIsNew>().Any());
         var other = editors.Single(editor => editor != silent);
 
@@ -88,7 +88,7 @@ public sealed class RoomTests : RoomTestBase
     [InlineData(300, 1)]
     public void Room_that_folds_early_asks_after_fewer_updates(int updates, int questions)
     {
-        Room = new Room(new DocumentMeters(), Folding.MostEarly);
+        Room = new Room(new DocumentMeters(), FoldScheduler.MaxEarly);
         var editor = Join();
 
         Type(editor, updates);
@@ -100,12 +100,12 @@ public sealed class RoomTests : RoomTestBase
     public void State_too_long_to_fold_does_not_close_its_editor()
     {
         var editor = Join();
-        Type(editor, Folding.LeastUpdates);
+        Type(editor, FoldScheduler.MinUpdates);
 
         Room.Receive(editor, new EditorMessage.LongAnswer());
 
         Assert.False(editor.IsClosed);
-        Assert.Equal(Folding.LeastUpdates, Rows.Count);
+        Assert.Equal(FoldScheduler.MinUpdates, Rows.Count);
     }
 
     [Fact]
@@ -156,7 +156,7 @@ public sealed class RoomTests : RoomTestBase
         var (ada, bob) = (Join(), Join());
 
         Send(ada, Updates.Presence(1, 1, $"\"{new string('x', DocumentLimits.Presence)}\""));
-        Send(ada, Updates.Presence(1, WireReader.Largest + 1, "{}"), Updates.Presence(1, 2, "{}"));
+        Send(ada, Updates.Presence(1, WireReader.MaxSafeInteger + 1, "{}"), Updates.Presence(1, 2, "{}"));
 
         Assert.Equal([(1, 2, true)], PresenceAt(bob));
         Assert.False(ada.IsClosed);
@@ -182,10 +182,10 @@ public sealed class RoomTests : RoomTestBase
         Edit(author, Updates.Of([], new ClockRange(1, 0, 11)));
         Edit(author, Updates.Insert(1, 11, 5));
 
-        Send(visitor, Messages.AskForNews(new ClockSet([new ClockRange(1, 0, 4)])));
+        Send(visitor, Messages.OfSyncRequest(new ClockSet([new ClockRange(1, 0, 4)])));
 
         var lacked = Assert.Single(Got(visitor).OfType<EditorMessage.Edit>());
-        Assert.True(lacked.IsAnswer);
+        Assert.True(lacked.IsResponse);
         Assert.Equal([new ClockRange(1, 4, 16)], lacked.Update.Outline.Items.Ranges.ToArray());
         Assert.Equal([new ClockRange(1, 0, 11)], lacked.Update.Outline.Removals.Ranges.ToArray());
     }

@@ -45,8 +45,8 @@ internal sealed class TestEditor(ClientWebSocket socket) : IDisposable
         TestNode node, string path = "notes/plan", string? token = null, string? origin = null, bool http2 = false)
     {
         var editor = await ConnectAsync(node, path, token, origin, http2);
-        await editor.SendAsync(Messages.AskForNews(editor.State.Items));
-        await editor.UntilAsync(message => message is EditorMessage.Edit { IsAnswer: true });
+        await editor.SendAsync(Messages.OfSyncRequest(editor.State.Items));
+        await editor.UntilAsync(message => message is EditorMessage.Edit { IsResponse: true });
         return editor;
     }
 

@@ -7,7 +7,7 @@ namespace RaftCluster.Tests.Node.Features.Etcd;
 /// <summary>The waiters of one node, among claims that wait elsewhere.</summary>
 public sealed class ClaimQueuesTests : IAsyncLifetime
 {
-    private readonly List<(string Key, long Created, ClaimQueues.Place? Place)> _claims = [];
+    private readonly List<(string Key, long Created, ClaimQueues.Waiter? Place)> _claims = [];
     private TestNode _node = null!;
     private ClaimQueues _queues = null!;
 
@@ -78,14 +78,14 @@ public sealed class ClaimQueuesTests : IAsyncLifetime
         using var place = _claims[at].Place;
         await _node.SendAsync("DELETE", $"/v1/kv/{_claims[at].Key}");
         _claims.RemoveAt(at);
-        Assert.False(place is not null && (await place.LookAsync(Cancellation)).IsThere);
+        Assert.False(place is not null && (await place.GetPositionAsync(Cancellation)).Exists);
     }
 
     private async Task CheckAsync(int at)
     {
         if (at >= 0 && _claims[at].Place is { } place)
         {
-            var (before, isThere, _) = await place.LookAsync(Cancellation);
+            var (before, isThere, _) = await place.GetPositionAsync(Cancellation);
             Assert.True(isThere);
             Assert.Equal(at == 0, before is null);
             Assert.True(at == 0 || _claims.Take(at).Any(claim => claim.Key == before!.ToStringUtf8()));

@@ -29,7 +29,7 @@ public sealed class EtcdInputTests : IAsyncLifetime
         { "a key that is a number", GrpcFrames.Frame([8, 1]), (int)StatusCode.InvalidArgument, EtcdStatus.EmptyKey.Text },
         { "an unknown field", GrpcFrames.Frame([10, 1, 97, 18, 1, 49, 250, 31, 1, 0]), (int)StatusCode.Ok, "" },
         { "more than a request may have", GrpcFrames.Frame(
-            Put(NodeOptions.UsualEtcdMaxRequest).ToByteArray()), (int)StatusCode.InvalidArgument,
+            Put(NodeOptions.DefaultEtcdMaxRequest).ToByteArray()), (int)StatusCode.InvalidArgument,
             EtcdStatus.RequestTooLarge.Text },
         { "transactions within each other", GrpcFrames.Frame(Nested(200)), (int)StatusCode.Internal, "unmarshalling" },
     };
@@ -79,7 +79,7 @@ public sealed class EtcdInputTests : IAsyncLifetime
     [Fact]
     public async Task The_longest_request_passes_in_pieces()
     {
-        var frame = GrpcFrames.Frame(Put(NodeOptions.UsualEtcdMaxRequest - 20).ToByteArray());
+        var frame = GrpcFrames.Frame(Put(NodeOptions.DefaultEtcdMaxRequest - 20).ToByteArray());
         await using var stream = await new EtcdClient(_node).OpenAsync("KV/Put");
         foreach (var part in frame.Chunk(400_000))
         {

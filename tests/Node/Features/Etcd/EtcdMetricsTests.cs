@@ -49,7 +49,7 @@ public sealed class EtcdMetricsTests
             options => options with { EtcdMetrics = true }, new Platform.Space.TestVolume(100L << 30, 50L << 30));
         await CallAsync(node);
         _ = await new EtcdClient(node).FailAsync("KV/Put", new PutRequest());
-        node.Diagnosis.Metrics.Synced(TimeSpan.FromMilliseconds(3), 1);
+        node.Diagnosis.Metrics.RecordSync(TimeSpan.FromMilliseconds(3), 1);
         node.Diagnosis.Metrics.Consensus.RoundTripsOf!("n2")(TimeSpan.FromMilliseconds(1));
 
         const string Put = "grpc_type=\"unary\",grpc_service=\"etcdserverpb.KV\",grpc_method=\"Put\"";

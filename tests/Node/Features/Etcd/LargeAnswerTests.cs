@@ -91,12 +91,12 @@ public sealed class LargeAnswerTests : IAsyncLifetime
         var room = new MemoryBudget("responses", 16 * MiB);
         var budget = new ResponseMeter(room.Open("first"), isJson: false);
 
-        Assert.Null(budget.Spend(4 * MiB));
-        var refusal = budget.Spend(1)!;
+        Assert.Null(budget.Charge(4 * MiB));
+        var refusal = budget.Charge(1)!;
 
         Assert.Equal(StatusCode.ResourceExhausted, refusal.Code);
         Assert.Contains("more than 4", refusal.Text, StringComparison.Ordinal);
-        Assert.Equal(EtcdStatus.TooManyRequests, new ResponseMeter(room.Open("first"), isJson: false).Spend(MiB));
+        Assert.Equal(EtcdStatus.TooManyRequests, new ResponseMeter(room.Open("first"), isJson: false).Charge(MiB));
         budget.Release();
         Assert.Equal(0, room.Used);
     }

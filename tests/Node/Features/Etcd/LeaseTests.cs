@@ -105,10 +105,10 @@ public sealed class LeaseTests
     {
         await using var node = await TestNode.LeaderAsync();
         var client = new EtcdClient(node);
-        var lease = await client.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { TTL = EtcdLimits.LongestLease });
+        var lease = await client.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { TTL = EtcdLimits.MaxLease });
         var left = await client.CallAsync<LeaseTimeToLiveResponse>("Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = lease.ID });
-        Assert.Equal((EtcdLimits.LongestLease, EtcdLimits.LongestLease), (lease.TTL, left.GrantedTTL));
-        Assert.Equal(EtcdStatus.TooLongLease, await client.FailAsync("Lease/LeaseGrant", new LeaseGrantRequest { TTL = EtcdLimits.LongestLease + 1 }));
+        Assert.Equal((EtcdLimits.MaxLease, EtcdLimits.MaxLease), (lease.TTL, left.GrantedTTL));
+        Assert.Equal(EtcdStatus.TooLongLease, await client.FailAsync("Lease/LeaseGrant", new LeaseGrantRequest { TTL = EtcdLimits.MaxLease + 1 }));
     }
 
     [Fact]

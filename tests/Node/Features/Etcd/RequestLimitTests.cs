@@ -29,7 +29,7 @@ public sealed class RequestLimitTests
     {
         await using var node = await TestNode.LeaderAsync(options => options with { EtcdMaxRequest = 6 << 20 });
         var client = new EtcdClient(node);
-        var key = new string('k', FieldLimits.LongestKey + 2);
+        var key = new string('k', FieldLimits.MaximumLongKeyLength + 2);
 
         await client.CallAsync<PutResponse>("KV/Put", Put("a", 5 << 20));
         var again = await client.CallAsync<PutResponse>("KV/Put", new PutRequest(Put("a")) { PrevKv = true });

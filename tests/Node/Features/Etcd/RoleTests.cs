@@ -295,7 +295,7 @@ public sealed class RoleTests : IAsyncLifetime
             var (first, count) = (random.Next(1, 8), random.Next(1, 4));
             var keys = Enumerable.Range(first, count).Select(key => new[] { (byte)key }).ToList();
             bool May(bool writes) => keys.All(key => own.Require(TouchedKeys.Row("kv", key, writes)) is null
-                || permissions.Any(one => (writes ? one.Writes : one.Reads) && one.Keys.Has(key)));
+                || permissions.Any(one => (writes ? one.Writes : one.Reads) && one.Keys.Contains(key)));
             var range = TouchedKeys.Rows("kv", new KeyRange(keys[0], new[] { (byte)(first + count) }), writes: true);
 
             Assert.Equal(May(writes: false), joined.Require(range with { Writes = false }) is null);

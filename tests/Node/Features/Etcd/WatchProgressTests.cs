@@ -34,7 +34,7 @@ public sealed class WatchProgressTests
             var turns = new List<IDisposable>();
             while (turns.Count < Math.Max(1, Environment.ProcessorCount / 2))
             {
-                turns.Add(await follower.Feeds.TakeTurnAsync(TestContext.Current.CancellationToken));
+                turns.Add(await follower.Feeds.AcquirePermitAsync(TestContext.Current.CancellationToken));
             }
 
             follower.Consensus.Reconnect();

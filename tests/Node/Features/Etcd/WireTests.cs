@@ -81,7 +81,7 @@ public sealed class WireTests
         text =>
         {
             var http = new DefaultHttpContext { Request = { Body = new MemoryStream(Encoding.UTF8.GetBytes(text)) } };
-            var stream = new JsonStream(http, _room, new DecodeTurns(), isStream: true);
+            var stream = new JsonStream(http, _room, new DecodeLimiter(), isStream: true);
             for (var count = 0; ; count++)
             {
                 var reading = stream.ReadAsync(TxnRequest.Parser, TestContext.Current.CancellationToken);
@@ -117,7 +117,7 @@ public sealed class WireTests
         var read = new List<PutRequest>();
         while (true)
         {
-            var memory = new GrpcStream(new DefaultHttpContext(), _room, new(), GrpcFrames.LongestMessage);
+            var memory = new GrpcStream(new DefaultHttpContext(), _room, new(), GrpcFrames.MaxMessageLength);
             var (message, fault) = await GrpcFrames.ReadAsync(
                 input, PutRequest.Parser, "", memory, CancellationToken.None);
             if (message is null)

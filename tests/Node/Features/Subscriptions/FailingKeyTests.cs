@@ -63,7 +63,7 @@ public sealed class FailingKeyTests : IAsyncLifetime
     [Fact]
     public async Task Backlog_of_a_failing_key_that_fills_the_window_blocks_no_other()
     {
-        const int Count = EventWindow.MostEvents + 1000;
+        const int Count = EventWindow.MaxEvents + 1000;
         await _node.ExpectAsync(201, "PUT", "/v1/tables/t", "{}");
         await _node.SubscribeAsync("""{"table":"t","by":"c"}""");
         for (var first = 0; first < Count; first += 1000)

@@ -92,7 +92,7 @@ public sealed class LargeEventTests
         var deliveries = await pusher.NextAsync();
 
         // Enough to render one such event, which may grow sixfold and is in memory twice, but not a second one.
-        others.Resize(others.Pool.Available - others.Pool.KeptForSmall - (9 << 20));
+        others.Resize(others.Pool.Available - others.Pool.SmallReserve - (9 << 20));
         await node.PutAsync("a", Long);
         await node.PutAsync("b", Long);
         var first = await deliveries.NextAsync(cancellation).AsTask().WaitAsync(Patience, cancellation);
@@ -187,10 +187,10 @@ public sealed class LargeEventTests
     {
         private int _calls;
 
-        public string? Refuse(PushTarget target) => null;
+        public string? Reject(PushTarget target) => null;
 
-        public Task PushAsync(IDeliveries deliveries, CancellationToken over) => Interlocked.Increment(ref _calls) == 1
+        public Task PushAsync(IDeliveries deliveries, CancellationToken stopped) => Interlocked.Increment(ref _calls) == 1
             ? Task.FromException(new InsufficientMemoryException())
-            : then.PushAsync(deliveries, over);
+            : then.PushAsync(deliveries, stopped);
     }
 }

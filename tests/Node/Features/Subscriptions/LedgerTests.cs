@@ -47,7 +47,7 @@ public sealed class LedgerTests
         ledger.Report(ledger.Claim(1).Claim, new DeliveryOutcome.Failed("status 500"));
         Pass(ledger, 1e6);
 
-        Assert.Equal((10, false, stops ? 0 : 1), (ledger.Failed, ledger.HasReady, ledger.Dying.Count()));
+        Assert.Equal((10, false, stops ? 0 : 1), (ledger.Failed, ledger.HasReady, ledger.PendingDeadLetters.Count()));
         ledger.Resume();
         Assert.Equal(stops, ledger.HasReady);
     }
@@ -70,7 +70,7 @@ public sealed class LedgerTests
         }
 
         Assert.Equal([1L, 3L], done);
-        Assert.Equal(2, Assert.Single(ledger.Dying).Place.Revision);
+        Assert.Equal(2, Assert.Single(ledger.PendingDeadLetters).Place.Revision);
     }
 
     [Fact]
@@ -85,7 +85,7 @@ public sealed class LedgerTests
             Pass(ledger, 1);
         }
 
-        Assert.Equal((1, 61), (ledger.Dying.Count(), ledger.Failed));
+        Assert.Equal((1, 61), (ledger.PendingDeadLetters.Count(), ledger.Failed));
     }
 
     [Theory]
@@ -120,7 +120,7 @@ public sealed class LedgerTests
         Assert.False(ledger.HasReady);
         Pass(ledger, 0.2);
         Assert.Equal(4, ledger.Claim(10).Events.Count);
-        Assert.Empty(ledger.Dying);
+        Assert.Empty(ledger.PendingDeadLetters);
     }
 
     [Fact]
@@ -149,7 +149,7 @@ public sealed class LedgerTests
 
         ledger.Report(claim, new DeliveryOutcome.Failed("status 400"));
 
-        Assert.Empty(ledger.Dying);
+        Assert.Empty(ledger.PendingDeadLetters);
         (claim, events) = ledger.Claim(10);
         Assert.Equal(1, Assert.Single(events).Place.Revision);
         ledger.Report(claim, new DeliveryOutcome.Gone("status 410"));
@@ -157,7 +157,7 @@ public sealed class LedgerTests
     }
 
     [Theory]
-    [InlineData(10, EventWindow.MostEvents)]
+    [InlineData(10, EventWindow.MaxEvents)]
     [InlineData(1 << 20, 8)]
     public void Window_is_full_by_events_or_by_bytes(int keyLength, int most)
     {

@@ -75,7 +75,7 @@ public sealed class SubscriptionAccessTests : IDisposable
         node.Consensus.Proposing = proposed.Enqueue;
 
         var made = await node.SubscribeAsync(Push);
-        Assert.Equal(made.Json.Text("secret"), PushSecrets.Show((await pusher.NextAsync()).Secrets.Key));
+        Assert.Equal(made.Json.Text("secret"), PushSecrets.FormatKey((await pusher.NextAsync()).Secrets.Key));
         var again = await node.ExpectAsync(200, "PUT", One, made.Json.Text("definition"));
         var refused = await node.ExpectAsync(400, "PUT", One, """{"headers":{"X-Key":"opensesame"}}""");
         await node.ExpectAsync(400, "PUT", One, """{"push":{"url":"https://b.example","headers":{"X-Key":null}}}""");
@@ -84,7 +84,7 @@ public sealed class SubscriptionAccessTests : IDisposable
 
         var secrets = (await pusher.NextAsync()).Secrets;
         Assert.Equal(
-            (next, made.Json.Text("secret")), (PushSecrets.Show(secrets.Key), PushSecrets.Show(secrets.FormerKey!)));
+            (next, made.Json.Text("secret")), (PushSecrets.FormatKey(secrets.Key), PushSecrets.FormatKey(secrets.FormerKey!)));
         Assert.Equal([new("X-Key", "opensesame")], secrets.Headers);
         string[] places =
         [

@@ -105,7 +105,7 @@ public sealed class SubscriptionCrossingTests : IDisposable
     private byte FormatOf(RowStore store)
     {
         store.Flush();
-        var database = StoreCheckpoint.OpenToLook(_folder.Path);
+        var database = StoreCheckpoint.OpenReadOnly(_folder.Path);
         var format = StoreFormat.Check(database);
         database.Leave();
         return format;

@@ -8,9 +8,9 @@ internal sealed class TestPusher : IPusher
 {
     private readonly Channel<IDeliveries> _begun = Channel.CreateUnbounded<IDeliveries>();
 
-    public string? Refuse(PushTarget target) => null;
+    public string? Reject(PushTarget target) => null;
 
-    public Task PushAsync(IDeliveries deliveries, CancellationToken over) =>
+    public Task PushAsync(IDeliveries deliveries, CancellationToken stopped) =>
         _begun.Writer.WriteAsync(deliveries, CancellationToken.None).AsTask();
 
     /// <summary>The next subscription that the keeper has begun to serve.</summary>

@@ -21,12 +21,12 @@ public sealed class WindowBudgetTests
     [InlineData(100_000, false)]
     public void All_windows_stay_in_the_budget_and_the_last_one_gets_events(int keyLength, bool haveConsumers)
     {
-        for (var count = 1; count < SubscriptionKeeper.Most; count++)
+        for (var count = 1; count < SubscriptionManager.MaxSubscriptions; count++)
         {
             _ = Fill(Window(_start, haveConsumers), keyLength);
         }
 
-        Assert.InRange(Fill(Window(_start, hasConsumers: true), keyLength: 10), 20, EventWindow.MostEvents);
+        Assert.InRange(Fill(Window(_start, hasConsumers: true), keyLength: 10), 20, EventWindow.MaxEvents);
         Assert.InRange(_pool.Used, 0, _pool.Maximum);
     }
 
@@ -38,7 +38,7 @@ public sealed class WindowBudgetTests
             _ = Fill(Window(_start, hasConsumers: false), keyLength: 10);
         }
 
-        Assert.InRange(Fill(Window(_start, hasConsumers: true), keyLength: 10), 1000, EventWindow.MostEvents);
+        Assert.InRange(Fill(Window(_start, hasConsumers: true), keyLength: 10), 1000, EventWindow.MaxEvents);
     }
 
     [Theory]
@@ -52,7 +52,7 @@ public sealed class WindowBudgetTests
             Open = [.. Enumerable.Range(1, Count).Select(at => new OpenEvent(new(at, 0), 1, 0, 0, 0, IsLetter: false))],
         };
 
-        var windows = Enumerable.Range(0, SubscriptionKeeper.Most).Select(_ => Window(saved, true)).ToList();
+        var windows = Enumerable.Range(0, SubscriptionManager.MaxSubscriptions).Select(_ => Window(saved, true)).ToList();
         windows.ForEach(window => Fill(window, keyLength, last: Count));
 
         Assert.InRange(_pool.Used, 0, 2 * _pool.Maximum);
@@ -80,7 +80,7 @@ public sealed class WindowBudgetTests
         for (var steps = 0; done.Count < lanes.Length; steps++)
         {
             Assert.InRange(steps, 0, 100_000);
-            ledger.NoteWorker();
+            ledger.RecordWorker();
             Read(ledger.Window, lanes, random.Next(1, 60));
             ledger.Window.ParkBlockedLanes();
             parkings += ledger.Window.Parked.Count;
@@ -116,7 +116,7 @@ public sealed class WindowBudgetTests
 
         var window = new EventWindow(saved, laneRule: 2, budget: null);
 
-        Assert.Equal((new EventPlace(3, 0), 0), (window.Wanted, window.Parked.Count));
+        Assert.Equal((new EventPlace(3, 0), 0), (window.NextNeeded, window.Parked.Count));
     }
 
     /// <summary>Reads a slice for the parked lanes, and one for all.</summary>
@@ -130,9 +130,9 @@ public sealed class WindowBudgetTests
             window.RefilledUpTo(new EventPlace(place.Revision + 1, 0));
         }
 
-        for (var left = slice; left > 0 && !window.IsFull && window.Wanted.Revision <= lanes.Length; left--)
+        for (var left = slice; left > 0 && !window.IsFull && window.NextNeeded.Revision <= lanes.Length; left--)
         {
-            var place = window.Wanted;
+            var place = window.NextNeeded;
             window.Add(place, FactsOf(lanes[place.Revision - 1], keyLength: 0));
             window.ReadUpTo(new EventPlace(place.Revision + 1, 0));
         }

@@ -112,7 +112,7 @@ public sealed class ConflictTests
 
         using var rows = node.Store.Read();
         var table = new Definitions().Find(rows, "t", rows.Position.Revision)!;
-        var read = SharedConflicts.Read(rows, table, "a"u8.ToArray(), most: 1000);
+        var read = SharedConflicts.Read(rows, table, "a"u8.ToArray(), max: 1000);
 
         Assert.Equal([2, 2, 2, 0], read.Select(static row => row.Versions.Count));
         var page = (await node.GetAsync("/v1/conflicts?table=t&start=a")).Json;
@@ -162,9 +162,9 @@ public sealed class ConflictTests
     private static async Task MergeAsync(TestNode node, string key, string value, long time)
     {
         var version = new RowVersion(Stamp.At(time, OtherSite), IsDelete: false, Encoding.UTF8.GetBytes(value));
-        var record = new SharedRecord(Encoding.UTF8.GetBytes(key), RowVersions.Of(Seen.Nothing, [version]));
+        var record = new SharedRecord(Encoding.UTF8.GetBytes(key), RowVersions.Of(VersionVector.Empty, [version]));
         Assert.IsType<Proposal.Done>(await node.Consensus.ProposeAsync(
-            EntryCodec.EncodeTransactionOf(EntryFormats.OfLeaderless, Transaction.Of(new Operation.MergeRow("t", record.ToArray()))),
+            EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfLeaderless, Transaction.Of(new Operation.MergeRow("t", record.ToArray()))),
             Durability.Quorum,
             TestContext.Current.CancellationToken));
     }

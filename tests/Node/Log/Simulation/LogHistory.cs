@@ -60,7 +60,7 @@ internal sealed class LogHistory
     {
         _states.Add([.. Enumerable.Range(1, index).Select(i => Make(i, term, 0))]);
         _dropped = Math.Max(_dropped, index + 1);
-        await log.BeginAnewAsync(index, term);
+        await log.ResetAsync(index, term);
         _states.RemoveRange(0, _states.Count - 1);
     }
 

@@ -155,7 +155,7 @@ internal sealed class SimulatedDisk : IDisk
     {
     }
 
-    public IDiskFile Open(string path, DiskOpen how)
+    public IDiskFile Open(string path, DiskOpen openMode)
     {
         SimulatedFile? file = null;
         if (Look(() => _seen.TryGetValue(path, out file)))
@@ -163,7 +163,7 @@ internal sealed class SimulatedDisk : IDisk
             return new SimulatedHandle(this, file!, path);
         }
 
-        if (how != DiskOpen.Create)
+        if (openMode != DiskOpen.Create)
         {
             throw DiskException.FromErrno("opening", path, offset: null, error: 2);
         }

@@ -31,7 +31,7 @@ public sealed partial class SeriesTests
 
         Assert.Equal(
             NodeFeatures.AllSeries.Select(series => (series.Name, Kind: KindOf(series), series.Help)).Concat(
-                Series.OfTheLibrary.Select(series => (series.Name, Kind: scrape.Types[series.Name], series.Help))).Order(),
+                Series.LibrarySeries.Select(series => (series.Name, Kind: scrape.Types[series.Name], series.Help))).Order(),
             scrape.Types.Select(type => (Name: type.Key, Kind: type.Value, Help: scrape.Help[type.Key])).Order());
     }
 
@@ -45,7 +45,7 @@ public sealed partial class SeriesTests
             Assert.DoesNotMatch(WrongUnit(), series.Name);
             Assert.Matches(Sentence(), series.Help);
             Assert.All(series.Labels, label => Assert.Matches(Label(), label));
-            Assert.Equal(series.Labels.Length == 0, series.Most == 1 && !series.Name.EndsWith("_info", StringComparison.Ordinal));
+            Assert.Equal(series.Labels.Length == 0, series.MaxLabelSets == 1 && !series.Name.EndsWith("_info", StringComparison.Ordinal));
         });
         Assert.All(NodeFeatures.AllSeries.Where(series => series.Kind == SeriesKind.Histogram), series =>
         {
@@ -59,7 +59,7 @@ public sealed partial class SeriesTests
     [Fact]
     public async Task There_are_no_more_of_them_than_the_file_says_whatever_clients_ask()
     {
-        var most = NodeFeatures.AllSeries.Sum(series => series.MostSeries);
+        var most = NodeFeatures.AllSeries.Sum(series => series.MaxSeries);
         Assert.True(most <= MostSeries + OfSubscriptions, $"{most} series");
 
         await using var node = await BusyNodeAsync();
@@ -73,7 +73,7 @@ public sealed partial class SeriesTests
         }
 
         var scrape = await Scrape.OfAsync(node);
-        Assert.All(NodeFeatures.AllSeries, series => Assert.InRange(scrape.Count(series.Name), 1, series.MostSeries));
+        Assert.All(NodeFeatures.AllSeries, series => Assert.InRange(scrape.Count(series.Name), 1, series.MaxSeries));
         Assert.InRange(scrape.Series.Count, 200, 1000);
     }
 
@@ -97,7 +97,7 @@ public sealed partial class SeriesTests
             text.Append(CultureInfo.InvariantCulture, $"| `{series.Name}` | {KindOf(series)} | {string.Join(", ", series.Labels.Select(label => $"`{label}`"))} | {series.Help} |\n");
         }
 
-        foreach (var (name, help) in Series.OfTheLibrary)
+        foreach (var (name, help) in Series.LibrarySeries)
         {
             text.Append(CultureInfo.InvariantCulture, $"| `{name}` | {(name.EndsWith("_total", StringComparison.Ordinal) ? "counter" : "gauge")} | {(name.StartsWith("dotnet_coll", StringComparison.Ordinal) ? "`generation`" : "")} | {help} |\n");
         }

@@ -38,7 +38,7 @@ public sealed class BusyConnectionTests : IDisposable
         var busy = Enumerable.Range(0, 40).Sum(token => Fill(budgets.BusySockets, $"token{token}"));
 
         Assert.InRange(feeds, 8900, 10_000);
-        Assert.InRange(feeds + busy + budgets.Crowd, feeds + 300, 9700);
+        Assert.InRange(feeds + busy + budgets.CrowdThreshold, feeds + 300, 9700);
     }
 
     [Fact]

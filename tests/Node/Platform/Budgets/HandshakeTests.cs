@@ -28,7 +28,7 @@ public sealed class HandshakeTests : IDisposable
         using var others = pool.Open();
 
         // None of them fits. One that did would pass its memory on when it is closed, and no wait might have to end.
-        others.Resize(pool.Available - pool.KeptForSmall - (Handshakes.Cost / 2));
+        others.Resize(pool.Available - pool.SmallReserve - (HandshakeLimiter.Cost / 2));
 
         for (var count = 0; count < 8; count++)
         {

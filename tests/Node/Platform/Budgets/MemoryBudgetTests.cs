@@ -44,8 +44,8 @@ public sealed class MemoryBudgetTests
         Assert.NotNull(pool.TryReserve(3 * MiB));
 
         Assert.True(pool.IsFull);
-        Assert.Null(pool.TryReserve(MemoryBudget.Small + 1));
-        Assert.NotNull(pool.TryReserve(MemoryBudget.Small));
+        Assert.Null(pool.TryReserve(MemoryBudget.MaxSmallSize + 1));
+        Assert.NotNull(pool.TryReserve(MemoryBudget.MaxSmallSize));
     }
 
     [Fact]

@@ -6,13 +6,13 @@ namespace RaftCluster.Tests.Node.Platform.Budgets;
 internal static class PoolFilling
 {
     /// <summary>Leaves nothing, also when others give back what they hold now.</summary>
-    public static Reservation Fill(this MemoryBudget pool) => pool.Leave(-pool.KeptForSmall);
+    public static Reservation Fill(this MemoryBudget pool) => pool.Leave(-pool.SmallReserve);
 
     /// <summary>Leaves so many bytes for large reservations, and what is kept for small ones.</summary>
     public static Reservation Leave(this MemoryBudget pool, long bytes)
     {
         var others = pool.Open();
-        others.Resize(pool.Limit - pool.KeptForSmall - bytes);
+        others.Resize(pool.Limit - pool.SmallReserve - bytes);
         return others;
     }
 }

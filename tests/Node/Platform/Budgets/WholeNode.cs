@@ -22,13 +22,13 @@ internal sealed class WholeNode : IAsyncDisposable
     private readonly TemporaryFolder _folder;
     private readonly NodeStorage _storage;
     private readonly ConsensusNode _consensus;
-    private readonly LeaseKeeper _leases;
+    private readonly LeaseService _leases;
     private readonly WebApplication _peers;
     private readonly BackupSource _backups;
     private readonly ApiServer _api;
 
     private WholeNode(
-        TemporaryFolder folder, NodeStorage storage, ConsensusNode consensus, LeaseKeeper leases, WebApplication peers,
+        TemporaryFolder folder, NodeStorage storage, ConsensusNode consensus, LeaseService leases, WebApplication peers,
         BackupSource backups, ApiServer api, Uri url) =>
         (_folder, _storage, _consensus, _leases, _peers, _backups, _api, Url) =
         (folder, storage, consensus, leases, peers, backups, api, url);
@@ -54,7 +54,7 @@ internal sealed class WholeNode : IAsyncDisposable
         var storage = await NodeStorage.OpenAsync(folder.Path, members);
         var consensus = ConsensusNode.Open(
             new ConsensusOptions { Self = members[0], Members = members, ClusterId = TestNode.ClusterId }, storage, NullLoggerFactory.Instance);
-        var leases = new LeaseKeeper(consensus, storage.Rows, TimeProvider.System);
+        var leases = new LeaseService(consensus, storage.Rows, TimeProvider.System);
         storage.Rows.LeaseListener = leases;
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();

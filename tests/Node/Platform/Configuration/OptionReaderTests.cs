@@ -146,8 +146,8 @@ public sealed class OptionReaderTests
         string[] alike = ["--data", "d", "--members", Three, "--join", "http://127.0.0.1:8001"];
         var (founder, later) = (Sound(["--node", "n3", .. alike]), Sound(["--node", "n4", .. alike]));
 
-        Assert.Equal((new Uri("http://127.0.0.1:8001"), 3, 3), (founder.Join, founder.Members.Length, founder.StatedMembers?.Length));
-        Assert.Equal((new Uri("http://127.0.0.1:8001"), 0, null), (later.Join, later.Members.Length, later.StatedMembers));
+        Assert.Equal((new Uri("http://127.0.0.1:8001"), 3, 3), (founder.Join, founder.Members.Length, founder.SpecifiedMembers?.Length));
+        Assert.Equal((new Uri("http://127.0.0.1:8001"), 0, null), (later.Join, later.Members.Length, later.SpecifiedMembers));
     }
 
     [Fact]
@@ -331,7 +331,7 @@ public sealed class OptionReaderTests
         using var file = new TestFile(
             """{"webhook-allow":["a","b"],"allow-origin":["https://a","https://b"],"keep-revisions":1000.0}""");
 
-        var stated = Sound(["--config", file.Path, "--node", "n1", "--data", "d"]).StatedValues
+        var stated = Sound(["--config", file.Path, "--node", "n1", "--data", "d"]).SpecifiedValues
             .ToDictionary(option => option.Name, option => option.Value);
 
         Assert.Equal(
@@ -375,7 +375,7 @@ public sealed class OptionReaderTests
         Assert.IsType<OptionsRead.Sound>(OptionReader.Read(arguments, Environment(environment))).Options;
 
     private static System.Collections.Immutable.ImmutableArray<string> Faulty(string[] arguments, params (string, string)[] environment) =>
-        Assert.IsType<OptionsRead.Faulty>(OptionReader.Read(arguments, Environment(environment))).Faults;
+        Assert.IsType<OptionsRead.Faulty>(OptionReader.Read(arguments, Environment(environment))).Errors;
 
     private static Hashtable Environment((string Name, string Value)[] variables) =>
         new(variables.ToDictionary(variable => variable.Name, variable => variable.Value));

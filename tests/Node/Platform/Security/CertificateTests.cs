@@ -50,9 +50,9 @@ public sealed class CertificateTests : IDisposable
         }
 
         await using var stream = await protecting;
-        Assert.Null(called.Doubt(await shown, "n1", known: null));
-        Assert.Contains("not n3", called.Doubt(await shown, "n3", known: null), StringComparison.Ordinal);
-        Assert.Equal("n1 shows no certificate", called.Doubt(null, "n1", known: null));
+        Assert.Null(called.CheckCaller(await shown, "n1", known: null));
+        Assert.Contains("not n3", called.CheckCaller(await shown, "n3", known: null), StringComparison.Ordinal);
+        Assert.Equal("n1 shows no certificate", called.CheckCaller(null, "n1", known: null));
     }
 
     [Fact]
@@ -129,17 +129,17 @@ public sealed class CertificateTests : IDisposable
         CertificateFiles.MakeNode(_folder, "n1", [], TimeSpan.FromDays(10), _now);
         var files = Files(_folder, "n1");
         var certificates = NodeCertificates.Open(files, time, NullLogger.Instance);
-        var first = certificates.Own.SerialNumber;
+        var first = certificates.Certificate.SerialNumber;
 
         File.WriteAllText(files.Certificate, "half of it");
         time.Advance(TimeSpan.FromSeconds(6));
-        Assert.Equal(first, certificates.Own.SerialNumber);
+        Assert.Equal(first, certificates.Certificate.SerialNumber);
 
         File.Delete(files.Certificate);
         File.Delete(files.Key);
         CertificateFiles.MakeNode(_folder, "n1", [], TimeSpan.FromDays(10), _now);
         time.Advance(TimeSpan.FromSeconds(6));
-        Assert.NotEqual(first, certificates.Own.SerialNumber);
+        Assert.NotEqual(first, certificates.Certificate.SerialNumber);
     }
 
     [Fact]
@@ -149,9 +149,9 @@ public sealed class CertificateTests : IDisposable
         CertificateFiles.MakeNode(_folder, "n1", [], TimeSpan.FromDays(10), _now);
         var files = Files(_folder, "n1");
         var certificates = NodeCertificates.Open(files, time, log);
-        certificates.BeOf(new Member("n1", new Uri("https://127.0.0.1:8001"), new IPEndPoint(IPAddress.Loopback, 7001)));
+        certificates.SetSelf(new Member("n1", new Uri("https://127.0.0.1:8001"), new IPEndPoint(IPAddress.Loopback, 7001)));
         Assert.Empty(log.Lines);
-        var first = certificates.Own.SerialNumber;
+        var first = certificates.Certificate.SerialNumber;
         var elsewhere = Directory.CreateDirectory(Path.Combine(_folder, "other")).FullName;
         CertificateFiles.MakeAuthority(elsewhere, TimeSpan.FromDays(30), _now);
         CertificateFiles.MakeNode(elsewhere, "n1", [], TimeSpan.FromDays(10), _now);
@@ -162,9 +162,9 @@ public sealed class CertificateTests : IDisposable
         {
             Replace(files, folder, id);
             time.Advance(TimeSpan.FromSeconds(6));
-            Assert.Equal(first, certificates.Own.SerialNumber);
+            Assert.Equal(first, certificates.Certificate.SerialNumber);
             time.Advance(TimeSpan.FromSeconds(6));
-            _ = certificates.Own;
+            _ = certificates.Certificate;
             Assert.Contains(said, Assert.Single(log.Lines), StringComparison.Ordinal);
             log.Clear();
         }
@@ -172,7 +172,7 @@ public sealed class CertificateTests : IDisposable
         CertificateFiles.MakeNode(_folder, "new", ["n1"], TimeSpan.FromDays(10), _now);
         Replace(files, _folder, "new");
         time.Advance(TimeSpan.FromSeconds(6));
-        Assert.NotEqual(first, certificates.Own.SerialNumber);
+        Assert.NotEqual(first, certificates.Certificate.SerialNumber);
 
         static void Replace(TlsOptions files, string folder, string id)
         {
@@ -192,7 +192,7 @@ public sealed class CertificateTests : IDisposable
         File.WriteAllText(files.Authorities, File.ReadAllText(Path.Combine(other, "ca.crt")).TrimEnd() + "\uFEFF" + ca);
         File.WriteAllText(files.Certificate, ca + own, System.Text.Encoding.Unicode);
 
-        Assert.Equal("CN=n1", NodeCertificates.Open(files, TimeProvider.System, log).Own.Subject);
+        Assert.Equal("CN=n1", NodeCertificates.Open(files, TimeProvider.System, log).Certificate.Subject);
         Assert.Empty(log.Lines);
 
         File.AppendAllText(files.Authorities, "-----BEGIN CERTIFICATE-----\nMIIBhroken\n-----END CERTIFICATE-----\n");

@@ -100,7 +100,7 @@ public sealed partial class RightsMatrixTests
         var byEtcd = node.SendAsync(claim, token);
         var byHttp = node.SendAsync("PUT /v1/locks/app/job?ttl=1h&owner=next&wait=10m", token);
         await Eventually.HoldsAsync("both wait", TimeSpan.Zero, async () =>
-            node.Node.Services.LockQueue.Look("app/job").Row!.Waiters.Length == 1 && await ClaimsAsync() == 2);
+            node.Node.Services.LockQueue.Read("app/job").Row!.Waiters.Length == 1 && await ClaimsAsync() == 2);
 
         await node.DoAsync("DELETE /v1/tokens/t");
         await node.DoAsync("DELETE /v1/kv/app/job/first");

@@ -119,7 +119,7 @@ public sealed partial class RightsMatrixTests
 
         var methods = new EtcdMethods((HttpServices)node.Node.Services).Grpc.Values;
 
-        Assert.All(methods.Where(method => method.Action is not null), method => Assert.Equal(Right.Admin, method.Needs));
+        Assert.All(methods.Where(method => method.Action is not null), method => Assert.Equal(Right.Admin, method.RequiredRight));
     }
 
     [Fact]
@@ -147,7 +147,7 @@ public sealed partial class RightsMatrixTests
 
     [Fact]
     public void Caller_that_is_limited_to_no_scope_has_no_rows() =>
-        Assert.False(new Caller("t", Right.Read, []).LimitedTo(Right.Read, []).IsFor("kv", "a"u8.ToArray()));
+        Assert.False(new Caller("t", Right.Read, []).LimitedTo(Right.Read, []).Covers("kv", "a"u8.ToArray()));
 
     private static async Task<string> MakeAsync(GuardedNode node, string kind)
     {

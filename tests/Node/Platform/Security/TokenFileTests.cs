@@ -31,7 +31,7 @@ public sealed class TokenFileTests : IDisposable
         var tokens = AdminTokens.Open(_file, _time, _log);
 
         Assert.Equal([New], ((string[])[new('#', 24), new('-', 24), Old, $"#{Old}", New]).Where(tokens.Has));
-        Assert.Equal((New, New), (tokens.Own, TokenFile.Read(_file)));
+        Assert.Equal((New, New), (tokens.NodeToken, TokenFile.Read(_file)));
         Assert.Empty(_log.Lines);
     }
 
@@ -44,7 +44,7 @@ public sealed class TokenFileTests : IDisposable
         File.WriteAllText(_file, $"#{Old}");
         _time.Advance(TimeSpan.FromSeconds(6));
 
-        Assert.DoesNotContain((string[])[Old, $"#{Old}", tokens.Own], tokens.Has);
+        Assert.DoesNotContain((string[])[Old, $"#{Old}", tokens.NodeToken], tokens.Has);
         Assert.Contains("withdrawn", Assert.Single(_log.Lines), StringComparison.Ordinal);
         Assert.Throws<InvalidDataException>(() => AdminTokens.Open(_file, _time, _log));
     }
@@ -61,7 +61,7 @@ public sealed class TokenFileTests : IDisposable
         var tokens = AdminTokens.Open(_file, _time, _log);
 
         Assert.False(tokens.Has(line));
-        Assert.Equal((New, New), (tokens.Own, TokenFile.Read(_file)));
+        Assert.Equal((New, New), (tokens.NodeToken, TokenFile.Read(_file)));
     }
 
     [Fact]
@@ -70,7 +70,7 @@ public sealed class TokenFileTests : IDisposable
         var token = Convert.ToBase64String([255, 255, .. new byte[30]]);
         File.WriteAllText(_file, $"//{token}\n{token}\n");
 
-        Assert.Equal(token, AdminTokens.Open(_file, _time, _log).Own);
+        Assert.Equal(token, AdminTokens.Open(_file, _time, _log).NodeToken);
     }
 
     [Fact]
@@ -113,7 +113,7 @@ public sealed class TokenFileTests : IDisposable
         File.WriteAllText(_file, $"us {New}\t# new\n#us {Old}\nap #{Old}\n");
 
         Assert.Equal(New, new SiteTokens(_file).Find("us"));
-        Assert.Throws<LinkFault>(() => new SiteTokens(_file).Find("ap"));
+        Assert.Throws<LinkException>(() => new SiteTokens(_file).Find("ap"));
     }
 
     [Fact]

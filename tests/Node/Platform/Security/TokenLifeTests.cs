@@ -16,7 +16,7 @@ public sealed class TokenLifeTests
         await node.DoAsync("PUT /v1/locks/job?owner=first&ttl=1h");
         var waiting = node.SendAsync("PUT /v1/locks/job?owner=second&ttl=1h&wait=60s", token);
         await Eventually.HoldsAsync(
-            "it waits", () => node.Node.Services.LockQueue.Look("job").Row?.Waiters.Length == 1);
+            "it waits", () => node.Node.Services.LockQueue.Read("job").Row?.Waiters.Length == 1);
 
         await node.DoAsync("DELETE /v1/tokens/t");
         await node.DoAsync("DELETE /v1/locks/job?owner=first");
@@ -51,11 +51,11 @@ public sealed class TokenLifeTests
         await using var node = await StartAsync();
         await node.MakeTokenAsync("lasting", "{'role':'read'}");
         await node.MakeTokenAsync("later", "{'role':'read','ttl':'30d'}");
-        await Task.WhenAll(Enumerable.Range(0, TokenSweep.MaximumKept + 5)
+        await Task.WhenAll(Enumerable.Range(0, TokenSweep.MaximumRetained + 5)
             .Select(at => node.MakeTokenAsync($"t{at}", "{'role':'read','ttl':'1h'}")));
 
-        Assert.Equal(TokenSweep.MaximumKept + 7, await SweepAsync(TimeSpan.Zero));
-        Assert.Equal(TokenSweep.MaximumKept + 2, await SweepAsync(TimeSpan.FromHours(2)));
+        Assert.Equal(TokenSweep.MaximumRetained + 7, await SweepAsync(TimeSpan.Zero));
+        Assert.Equal(TokenSweep.MaximumRetained + 2, await SweepAsync(TimeSpan.FromHours(2)));
         Assert.Equal(2, await SweepAsync(TimeSpan.FromDays(2)));
 
         async Task<int> SweepAsync(TimeSpan ahead)
@@ -82,10 +82,10 @@ public sealed class TokenLifeTests
     public async Task Guesses_beyond_the_limit_are_rejected_and_hold_up_nobody_else()
     {
         var passwords = new Passwords();
-        var (hash, salt) = await passwords.KeepAsync("right", Cancellation);
+        var (hash, salt) = await passwords.HashAsync("right", Cancellation);
         var user = new TokenRow(Right.Read, [], [.. hash]) { Password = salt };
         Task<(string? Secret, bool IsBusy)> Try(string name, string password, string address) =>
-            passwords.OpenAsync(name, user, password, address, Cancellation).AsTask();
+            passwords.VerifyAsync(name, user, password, address, Cancellation).AsTask();
 
         var repeats = Enumerable.Range(0, 200).Select(_ => Try("bob", "old", "a")).ToList();
         var guesses = Enumerable.Range(0, 200).Select(at => Try("ann", $"guess {at}", at < 100 ? "a" : "c")).ToList();

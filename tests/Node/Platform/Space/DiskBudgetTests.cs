@@ -23,7 +23,7 @@ public sealed class DiskBudgetTests
     public void One_store_at_a_time_gives_room_back()
     {
         var budget = new DiskBudget();
-        Assert.True(budget.TryGiveBack(() => budget.TryGiveBack(() => true) is null));
-        Assert.False(budget.TryGiveBack(() => false));
+        Assert.True(budget.TryReclaim(() => budget.TryReclaim(() => true) is null));
+        Assert.False(budget.TryReclaim(() => false));
     }
 }

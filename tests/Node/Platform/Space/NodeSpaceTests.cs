@@ -23,16 +23,16 @@ public sealed class NodeSpaceTests : IAsyncDisposable
     public async Task The_disk_is_low_below_the_reserve_until_there_is_enough()
     {
         await using var space = Space(reserve: 800);
-        Assert.Equal(new Room(10_000, 5_000, 800, 0, IsLow: false), space.Room);
+        Assert.Equal(new Room(10_000, 5_000, 800, 0, IsLow: false), space.Current);
 
         await LookAsync(space, 799);
-        Assert.True(space.Room.IsLow);
+        Assert.True(space.Current.IsLow);
 
         await LookAsync(space, 850);
-        Assert.True(space.Room.IsLow);
+        Assert.True(space.Current.IsLow);
 
         await LookAsync(space, 900);
-        Assert.False(space.Room.IsLow);
+        Assert.False(space.Current.IsLow);
     }
 
     [Fact]
@@ -43,18 +43,18 @@ public sealed class NodeSpaceTests : IAsyncDisposable
             "n1", _folder.Path, () => "store", 800, _volume, _time, NullLogger.Instance);
         space.Budget.Add(() => working, _ => { });
         await LookAsync(space, 4_799);
-        Assert.True(space.Room.IsLow);
+        Assert.True(space.Current.IsLow);
 
         working = 3_000;
         await LookAsync(space, 4_798);
-        Assert.Equal(new Room(10_000, 4_798, 800, 3_000, IsLow: false), space.Room);
+        Assert.Equal(new Room(10_000, 4_798, 800, 3_000, IsLow: false), space.Current);
     }
 
     [Fact]
     public async Task Default_reserve_is_a_tenth_of_a_small_disk()
     {
         await using var space = Space(reserve: null);
-        Assert.Equal(1_000, space.Room.Reserve);
+        Assert.Equal(1_000, space.Current.Reserve);
     }
 
     [Fact]
@@ -66,7 +66,7 @@ public sealed class NodeSpaceTests : IAsyncDisposable
         _volume.Fault = null;
 
         await LookAsync(space, 100);
-        Assert.True(space.Room.IsLow);
+        Assert.True(space.Current.IsLow);
     }
 
     [Fact]
@@ -102,7 +102,7 @@ public sealed class NodeSpaceTests : IAsyncDisposable
         Write("store/000002.sst", 1);
         Assert.Equal(1000, (await space.UsageAsync(token)).Rows);
 
-        _time.Now += NodeSpace.Keep;
+        _time.Now += NodeSpace.UsageCacheTime;
         Assert.Equal(1001, (await space.UsageAsync(token)).Rows);
     }
 
@@ -112,7 +112,7 @@ public sealed class NodeSpaceTests : IAsyncDisposable
         var room = new FolderVolume(_folder.Path).Read();
         Assert.InRange(room.Free, 1, room.Total);
         await using var space = new NodeSpace("n1", _folder.Path, () => "store", 0, new FolderVolume(_folder.Path), _time, NullLogger.Instance);
-        Assert.Equal(room.Total, space.Room.Total);
+        Assert.Equal(room.Total, space.Current.Total);
     }
 
     private NodeSpace Space(long? reserve) =>
@@ -121,7 +121,7 @@ public sealed class NodeSpaceTests : IAsyncDisposable
     private async Task LookAsync(NodeSpace space, long free)
     {
         _volume.Free = free;
-        while (space.Room.Free != free)
+        while (space.Current.Free != free)
         {
             await _time.TicksAsync(1);
         }

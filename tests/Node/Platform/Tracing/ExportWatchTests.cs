@@ -18,7 +18,7 @@ public sealed class ExportWatchTests : ILogger
         Export(watch, 5, arrived: false);
         Export(watch, 7, arrived: false);
         Assert.Contains(" 5 spans were lost so far", Assert.Single(_lines).Line, StringComparison.Ordinal);
-        _time.Now += ExportWatch.Pause;
+        _time.Now += ExportWatch.WarningInterval;
         Export(watch, 1, arrived: false);
         Assert.Contains(" 13 spans were lost so far", _lines[1].Line, StringComparison.Ordinal);
         Export(watch, 1, arrived: true);

@@ -17,7 +17,7 @@ public sealed class CopyLineageTests
     [InlineData(3, All)]
     [InlineData(9, 0)]
     public void Exact_note_shares_up_to_the_fork_of_its_history(int history, long expected) =>
-        Assert.Equal(expected, _second.SharedWith(Note(history, 300, isExact: true), hasRunHere: true));
+        Assert.Equal(expected, _second.LastSharedRevision(Note(history, 300, isExact: true), hasRunHere: true));
 
     [Theory]
     [InlineData(1, 99, true, 10)]
@@ -30,7 +30,7 @@ public sealed class CopyLineageTests
     [InlineData(9, 150, false, 0)]
     public void Older_note_is_of_the_history_of_its_configuration(
         int history, long configuration, bool hasRunHere, long expected) =>
-        Assert.Equal(expected, _second.SharedWith(Note(history, configuration, isExact: false), hasRunHere));
+        Assert.Equal(expected, _second.LastSharedRevision(Note(history, configuration, isExact: false), hasRunHere));
 
     [Theory]
     [InlineData(true)]
@@ -40,16 +40,16 @@ public sealed class CopyLineageTests
         var withoutEarlier = CopyLineage.Of(3, 2, index: 200, 2, earlier: null).ForkedAt(20);
         var withGap = CopyLineage.Of(4, 3, index: 300, 3, _first).ForkedAt(30);
 
-        Assert.Equal(20, withoutEarlier.SharedWith(Note(1, 0, isExact), hasRunHere: false));
-        Assert.Equal(30, withGap.SharedWith(Note(2, 100, isExact), hasRunHere: false));
-        Assert.Equal(10, withGap.SharedWith(Note(1, 0, isExact), hasRunHere: false));
+        Assert.Equal(20, withoutEarlier.LastSharedRevision(Note(1, 0, isExact), hasRunHere: false));
+        Assert.Equal(30, withGap.LastSharedRevision(Note(2, 100, isExact), hasRunHere: false));
+        Assert.Equal(10, withGap.LastSharedRevision(Note(1, 0, isExact), hasRunHere: false));
     }
 
     [Theory]
     [InlineData(true, All)]
     [InlineData(false, 0)]
     public void Restored_cluster_shares_only_a_folder_that_it_has_run(bool hasRunHere, long expected) =>
-        Assert.Equal(expected, new CopyLineage(2, []).SharedWith(Note(1, 0, isExact: false), hasRunHere));
+        Assert.Equal(expected, new CopyLineage(2, []).LastSharedRevision(Note(1, 0, isExact: false), hasRunHere));
 
     private static FolderNote Note(int history, long configuration, bool isExact) =>
         new((ulong)history, new CopyFacts(new CopyHolders(configuration, ["n1"], 0)), isExact);

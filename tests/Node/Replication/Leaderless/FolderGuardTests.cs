@@ -20,7 +20,7 @@ public sealed class FolderGuardTests
     {
         await using var cluster = await TestPlacement.StartAsync(3, 3);
         var late = cluster[3];
-        await late.Node.Own.Open().ChangeAsync(kept => kept.With(late.Table.Created, Completeness.Incomplete));
+        await late.Node.Local.Open().ChangeTablesAsync(kept => kept.With(late.Table.Created, Completeness.Incomplete));
         await cluster[1].PutAsync("gone", "1", _all);
         var setBack = await late.SaveFolderAsync();
         await cluster[1].DeleteAsync("gone", _all);
@@ -44,17 +44,17 @@ public sealed class FolderGuardTests
         var setBack = await copies[3].SaveFolderAsync();
         await copies[1].PutAsync("k", "2", _all);
         await copies[2].PutAsync("k", "3", _all);
-        var disk = copies[3].Node.Own.Open().Origin;
+        var disk = copies[3].Node.Local.Open().Origin;
         copies.Nodes.ToList().ForEach(node => node.SendsRepairs = false);
 
         await setBack();
         await copies[3].GetAsync("other");
 
-        Assert.NotEqual(disk, copies[3].Node.Own.Open().Origin);
-        Assert.Equal(1, copies[3].Node.Incomplete);
+        Assert.NotEqual(disk, copies[3].Node.Local.Open().Origin);
+        Assert.Equal(1, copies[3].Node.IncompleteTables);
         Assert.Equal("3", await copies[3].ValueAsync("k", _alone));
         copies.Nodes.ToList().ForEach(node => node.SendsRepairs = true);
-        await Eventually.HoldsAsync("it is filled", () => copies[3].Node.Incomplete == 0);
+        await Eventually.HoldsAsync("it is filled", () => copies[3].Node.IncompleteTables == 0);
     }
 
     [Fact]
@@ -63,7 +63,7 @@ public sealed class FolderGuardTests
         await using var cluster = await TestPlacement.StartAsync(2, 2, n: 2);
         var setBack = await cluster[2].SaveFolderAsync();
         await cluster[1].PutAsync("lost", "1", _all);
-        var disk = cluster[2].Node.Own.Open().Origin;
+        var disk = cluster[2].Node.Local.Open().Origin;
 
         cluster[2].IsAway = true;
         await setBack();
@@ -75,7 +75,7 @@ public sealed class FolderGuardTests
         await cluster[2].StopAsync();
         cluster[2].Begin();
         cluster[2].IsAway = false;
-        await Eventually.HoldsAsync("it is a new disk", () => cluster[2].Node.Own.Open().Origin != disk);
+        await Eventually.HoldsAsync("it is a new disk", () => cluster[2].Node.Local.Open().Origin != disk);
         await cluster.SettleAsync();
 
         Assert.Equal((2, 2), (cluster.Having("lost").Length, cluster.Having("own29").Length));
@@ -86,17 +86,17 @@ public sealed class FolderGuardTests
     {
         await using var copies = TestCopies.Start(2);
         await copies[1].PutAsync("k", "1", _all);
-        var disk = copies[2].Node.Own.Open().Origin;
+        var disk = copies[2].Node.Local.Open().Origin;
         var setBack = await copies[2].SaveFolderAsync();
         await copies[2].LoseDiskAsync();
         copies[2].Begin();
-        await Eventually.HoldsAsync("it is filled", () => copies[2].Node.Incomplete == 0);
+        await Eventually.HoldsAsync("it is filled", () => copies[2].Node.IncompleteTables == 0);
         await copies[1].PutAsync("k", "2", _all);
 
         await setBack();
         await copies[2].GetAsync("k");
 
-        Assert.NotEqual(disk, copies[2].Node.Own.Open().Origin);
+        Assert.NotEqual(disk, copies[2].Node.Local.Open().Origin);
     }
 
     [Fact]
@@ -104,7 +104,7 @@ public sealed class FolderGuardTests
     {
         await using var copies = TestCopies.Start(2);
         await copies[1].PutAsync("k", "1", _all);
-        var disk = copies[2].Node.Own.Open().Origin;
+        var disk = copies[2].Node.Local.Open().Origin;
         for (var start = 0; start < 3; start++)
         {
             await copies[2].StopAsync();
@@ -112,7 +112,7 @@ public sealed class FolderGuardTests
             Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("k", $"{start}", _all));
         }
 
-        Assert.Equal(disk, copies[2].Node.Own.Open().Origin);
+        Assert.Equal(disk, copies[2].Node.Local.Open().Origin);
     }
 
     [Fact]
@@ -122,7 +122,7 @@ public sealed class FolderGuardTests
 
         await copies[1].PutAsync("k", "{}", _all);
 
-        Assert.Equal(copies[1].HistoryId, FolderNote.Of(copies[1].Node.Own.Open(), "n1")?.History);
+        Assert.Equal(copies[1].HistoryId, FolderNote.Of(copies[1].Node.Local.Open(), "n1")?.History);
     }
 
     [Theory]
@@ -153,10 +153,10 @@ public sealed class FolderGuardTests
         var setBack = await copies[1].SaveFolderAsync();
         await copies[1].PutAsync("late", "2", _all);
         await copies[2].PutAsync("late", "3", _all);
-        await Eventually.HoldsAsync("n2 has kept the mark", () => copies[2].Node.Own.Open().Marks.Length > 0);
+        await Eventually.HoldsAsync("n2 has kept the mark", () => copies[2].Node.Local.Open().StoredPeerMarks.Length > 0);
         await Task.WhenAll(copies.Nodes.Skip(1).Select(node => node.StopAsync()));
         await setBack();
-        var disk = copies[1].Node.Own.Open().Origin;
+        var disk = copies[1].Node.Local.Open().Origin;
         await copies[1].StopAsync();
         copies.SetVoters([1]);
 
@@ -165,7 +165,7 @@ public sealed class FolderGuardTests
         await Eventually.HoldsAsync(
             "n1 serves n2", TimeSpan.Zero, async () => await copies[2].GetAsync("early", _all) is RowOutcome.Found);
 
-        Assert.Equal((disk, 0), (copies[1].Node.Own.Open().Origin, copies[1].Node.Incomplete));
+        Assert.Equal((disk, 0), (copies[1].Node.Local.Open().Origin, copies[1].Node.IncompleteTables));
     }
 
     [Fact]
@@ -188,7 +188,7 @@ public sealed class FolderGuardTests
         copies.SetMembers(1, 2, 3);
         await RecoverAsync(copies, copies[1].Table.Created, 3);
         await RestartWhenStoppedAsync(copies[3]);
-        await Eventually.HoldsAsync("it is filled", () => copies[3].Node.Incomplete == 0);
+        await Eventually.HoldsAsync("it is filled", () => copies[3].Node.IncompleteTables == 0);
         Assert.Null(await copies[1].ValueAsync("gone", _all));
 
         var aside = Assert.Single(Directory.GetDirectories(copies[3].Data, "leaderless.damaged-*"));
@@ -301,9 +301,9 @@ public sealed class FolderGuardTests
     private static async Task NoteAsOlderVersionAsync(TestHolder node, long configuration)
     {
         await node.StopAsync();
-        var facts = new CopyFacts(node.Holders with { Configuration = configuration }).Encode();
-        await using var copy = LocalCopy.Open(node.Data, static failed => throw failed);
-        await copy.NoteAsync(() => [.. BitConverter.GetBytes(Former), .. facts.AsSpan(..^(2 * sizeof(long)))]);
+        var facts = new CopyFacts(node.Current with { Configuration = configuration }).Encode();
+        await using var copy = LocalReplica.Open(node.Data, static failed => throw failed);
+        await copy.StoreMetadataAsync(() => [.. BitConverter.GetBytes(Former), .. facts.AsSpan(..^(2 * sizeof(long)))]);
     }
 
     /// <summary>Restarts some nodes in a history of which only the first node knows the fork.</summary>

@@ -48,13 +48,13 @@ public sealed class GivenUpDiskTests
         await copies[2].LoseDiskAsync();
         copies[1].Begin();
         copies[2].Begin();
-        await copies[1].Node.Survey.AcceptLossAsync(copies[1].Table, Cancellation);
+        await copies[1].Node.Admin.AcceptLossAsync(copies[1].Table, Cancellation);
         Assert.IsType<RowOutcome.Absent>(await copies[1].DeleteAsync("gone"));
         await copies[1].PutAsync("new", Row);
 
         copies[3].IsAway = false;
         await AwaitSettledAsync(copies[3]);
-        await Eventually.HoldsAsync("it is filled", () => copies[3].Node.Incomplete == 0);
+        await Eventually.HoldsAsync("it is filled", () => copies[3].Node.IncompleteTables == 0);
 
         Assert.Null(await copies[3].ValueAsync("gone", _all));
         Assert.Equal(Row, await copies[3].ValueAsync("new", new RowOptions(R: 1)));
@@ -74,7 +74,7 @@ public sealed class GivenUpDiskTests
         copies[2].Drop();
         Assert.IsType<RowOutcome.Written>(await copies[3].PutAsync("late", Row, new RowOptions(W: 1)));
         await Eventually.HoldsAsync(
-            "the folder knows", () => copies[3].Node.Own.Open().FindNote(FolderNotes.Isolated).Length > 0);
+            "the folder knows", () => copies[3].Node.Local.Open().FindMetadata(MetadataKeys.Isolated).Length > 0);
         if (restarts)
         {
             await copies[3].StopAsync();
@@ -83,7 +83,7 @@ public sealed class GivenUpDiskTests
 
         copies[3].Drop();
 
-        await Eventually.HoldsAsync("the table is gone", () => copies[3].Node.Own.Open().Tables.States.IsEmpty);
+        await Eventually.HoldsAsync("the table is gone", () => copies[3].Node.Local.Open().Tables.States.IsEmpty);
         Assert.Equal(["late"], copies[3].LostKeys);
     }
 
@@ -96,19 +96,19 @@ public sealed class GivenUpDiskTests
         var lost = node.Store.Applied.Revision + 5;
         var value = new CopyValue(1, 1, 0, "{}"u8.ToArray());
         var version = new RowVersion(Stamp.At(1, 1), IsDelete: false, value.Encode());
-        var copy = await node.Node.Own.OpenAsync(lost);
-        await copy.ApplyAsync([new CopyWrite(CopyKey.Of(lost, "old"u8), _ => CopyRecord.Encode(version))]);
+        var copy = await node.Node.Local.OpenAsync(lost);
+        await copy.ApplyAsync([new CopyWrite(StorageKeys.Of(lost, "old"u8), _ => ReplicaRecord.Encode(version))]);
         await node.StopAsync();
 
         node.Epoch = 2;
         node.IsCaughtUp = true;
         node.Begin();
 
-        await Eventually.HoldsAsync("it is dropped", () => !node.Node.Own.Open().Tables.Has(lost));
+        await Eventually.HoldsAsync("it is dropped", () => !node.Node.Local.Open().Tables.Has(lost));
         Assert.Equal(["old"], node.LostKeys);
         Assert.Equal(Row, await node.ValueAsync("kept"));
     }
 
     private static Task AwaitSettledAsync(TestHolder node) => Eventually.HoldsAsync(
-        "it has set its rows aside", () => node.Node.Own.Open().FindNote(FolderNotes.Losses).Length > 0);
+        "it has set its rows aside", () => node.Node.Local.Open().FindMetadata(MetadataKeys.Losses).Length > 0);
 }

@@ -15,13 +15,13 @@ public sealed class KeyGapsTests : IDisposable
     private readonly TemporaryFolder _folder = new();
     private readonly SortedSet<string> _keys = new(StringComparer.Ordinal);
     private readonly long[] _writes = new long[Count];
-    private readonly CopyStore _store;
+    private readonly ReplicaStore _store;
     private readonly KeyGaps _gaps;
 
     public KeyGapsTests()
     {
-        _store = CopyStore.Open(_folder.Sub("rows"), new RowStoreOptions { BlockCacheBytes = 8 << 20 });
-        _gaps = new KeyGaps(partition => _writes[CopyKey.NumberOf(partition)]);
+        _store = ReplicaStore.Open(_folder.Sub("rows"), new RowStoreOptions { BlockCacheBytes = 8 << 20 });
+        _gaps = new KeyGaps(partition => _writes[StorageKeys.NumberOf(partition)]);
     }
 
     [Fact]
@@ -73,13 +73,13 @@ public sealed class KeyGapsTests : IDisposable
     }
 
     private static byte[] Place(int number, string key) =>
-        CopyKey.Of(CopyKey.Partition(1, number), Encoding.UTF8.GetBytes(key));
+        StorageKeys.Of(StorageKeys.Partition(1, number), Encoding.UTF8.GetBytes(key));
 
     private void Toggle(string key)
     {
-        var number = CopyKey.NumberOf(Encoding.UTF8.GetBytes(key), Count);
-        var entry = new CopyEntry();
-        entry.Add(_keys.Add(key) || !_keys.Remove(key) ? CopyChange.Put : CopyChange.Remove, Place(number, key), [1]);
+        var number = StorageKeys.NumberOf(Encoding.UTF8.GetBytes(key), Count);
+        var entry = new ReplicaEntry();
+        entry.Add(_keys.Add(key) || !_keys.Remove(key) ? ReplicaChange.Put : ReplicaChange.Remove, Place(number, key), [1]);
         _store.Apply(_store.Applied + 1, entry.End());
         _writes[number]++;
     }
@@ -91,6 +91,6 @@ public sealed class KeyGapsTests : IDisposable
         var gaps = _gaps.For(ranges);
         unknown = ranges.Count(range => gaps.Narrow(range.From, range.To, descending) is null);
         return [.. _store.ReadByKey(ranges, rows, long.MaxValue, descending, gaps)
-            .Select(row => Encoding.UTF8.GetString(row.Place.AsSpan(CopyKey.TableLength)))];
+            .Select(row => Encoding.UTF8.GetString(row.StorageKey.AsSpan(StorageKeys.PrefixLength)))];
     }
 }

@@ -143,7 +143,7 @@ public sealed class LaggingNodeTests
         follower.Consensus.IsCutOff = true;
         await leader.SendAsync("DELETE", Table);
         await leader.SendAsync("PUT", Table, "{}");
-        follower.Services.Leaderless!.Tables.NoteDropped(created);
+        follower.Services.Leaderless!.Tables.RecordDropped(created);
 
         Assert.Equal(201, (await follower.SendAsync("PUT", Row, "{}")).Status);
         Assert.Equal(200, (await leader.GetAsync(Row)).Status);

@@ -19,7 +19,7 @@ public sealed class LeaderlessRowsTests
     {
         await using var copies = TestCopies.Start(3);
         var written = Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("42", "1"));
-        Assert.Equal((1, true), (written.Row.Version, written.Copies.Having >= 2));
+        Assert.Equal((1, true), (written.Row.Version, written.Replicas.Acknowledged >= 2));
         await Assert.AllAsync(copies.Nodes, async node => Assert.Equal("1", await node.ValueAsync("42")));
 
         var again = Assert.IsType<RowOutcome.Written>(await copies[2].PutAsync("42", "2"));
@@ -53,7 +53,7 @@ public sealed class LeaderlessRowsTests
         Assert.Equal(new RowOutcome.TooFewCopies(1, 2, 3), await copies[3].GetAsync("42"));
         Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("42", "2"));
         var late = Assert.IsType<RowOutcome.Written>(await copies[3].PutAsync("42", "3", One));
-        Assert.Equal(new CopyCount(1, 3), late.Copies);
+        Assert.Equal(new CopyCount(1, 3), late.Replicas);
         Assert.Equal("2", await copies[1].ValueAsync("42"));
         Assert.Equal("3", await copies[3].ValueAsync("42", One));
 
@@ -72,7 +72,7 @@ public sealed class LeaderlessRowsTests
         copies[2].IsAway = copies[3].IsAway = true;
         var written = Assert.IsType<RowOutcome.Written>(
             await copies[1].PutAsync("42", "1", new RowOptions(Sloppy: true)));
-        Assert.Equal((new CopyCount(1, 3), false), (written.Copies, written.IsEnough));
+        Assert.Equal((new CopyCount(1, 3), false), (written.Replicas, written.IsEnough));
         copies[2].IsAway = copies[3].IsAway = false;
         await copies[2].HasAsync("42", "1");
         await copies[3].HasAsync("42", "1");
@@ -181,7 +181,7 @@ public sealed class LeaderlessRowsTests
         copies[2].IsAway = true;
         await copies[1].PutAsync("41", "1", One);
         await copies[2].PutAsync("42", "2", One);
-        await Assert.ThrowsAsync<IOException>(() => copies[1].Node.GatherAsync(isLocal: false, TestContext.Current.CancellationToken));
+        await Assert.ThrowsAsync<IOException>(() => copies[1].Node.StartBackupAsync(isLocal: false, TestContext.Current.CancellationToken));
         copies[2].IsAway = false;
         await restored[1].PutAsync("43", "3");
         await restored[1].RestoreAsync(await copies[1].BackUpAsync());
@@ -194,7 +194,7 @@ public sealed class LeaderlessRowsTests
         await using var copies = TestCopies.Start(3);
         var silence = new TaskCompletionSource();
         copies[2].Arriving = (_, _) => silence.Task;
-        Assert.Equal(new CopyCount(2, 3), Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("42", "1")).Copies);
+        Assert.Equal(new CopyCount(2, 3), Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("42", "1")).Replicas);
         Assert.Equal("1", await copies[1].ValueAsync("42"));
         silence.SetException(new PeerUnavailableException("lost"));
     }
@@ -230,7 +230,7 @@ public sealed class LeaderlessRowsTests
     public async Task A_context_from_the_future_is_refused()
     {
         await using var copies = TestCopies.Start(1, Recording);
-        var context = ContextToken.Write(Seen.Of([(7, long.MaxValue)]), CopyKey.Of(copies[1].Table.Created, "42"u8));
+        var context = ContextToken.Write(VersionVector.Of([(7, long.MaxValue)]), StorageKeys.Of(copies[1].Table.Created, "42"u8));
         Assert.IsType<RowOutcome.WrongContext>(await copies[1].PutAsync("42", "1", context: context));
     }
 
@@ -238,7 +238,7 @@ public sealed class LeaderlessRowsTests
     public async Task Equal_and_expired_versions_do_not_pile_up()
     {
         await using var copies = TestCopies.Start(1, Recording);
-        for (var beat = 0; beat < LeaderlessRows.MostVersions; beat++)
+        for (var beat = 0; beat < LeaderlessRows.MaxVersions; beat++)
         {
             copies[1].Time.Ahead += TimeSpan.FromHours(1);
             Assert.NotNull(Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("same", "1")).Context);
@@ -253,7 +253,7 @@ public sealed class LeaderlessRowsTests
     public async Task A_merged_row_with_too_many_columns_is_refused()
     {
         await using var copies = TestCopies.Start(1, """{"key":"given","leaderless":{},"conflicts":"merge"}""");
-        var columns = string.Join(',', Enumerable.Range(0, CopyRecord.MostColumns + 1).Select(at => $"\"c{at}\":1"));
+        var columns = string.Join(',', Enumerable.Range(0, ReplicaRecord.MaxColumns + 1).Select(at => $"\"c{at}\":1"));
         Assert.IsType<RowOutcome.TooLarge>(await copies[1].PutAsync("42", $"{{{columns}}}"));
         Assert.IsType<RowOutcome.TooLarge>(await copies[1].PutAsync("42", $"{{\"{new string('c', 70_000)}\":1}}"));
     }

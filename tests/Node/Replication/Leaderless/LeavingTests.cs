@@ -16,7 +16,7 @@ public sealed class LeavingTests
         await using var cluster = await TestPlacement.StartAsync(4, 4);
         cluster[3].IsDiskLow = isLow;
         cluster[3].IsAway = !isLow;
-        await cluster[1].Node.Placement.MeetMembersAsync(TimeSpan.MaxValue, Token);
+        await cluster[1].Node.Placement.PollMembersAsync(TimeSpan.MaxValue, Token);
 
         await Eventually.HoldsAsync("the refusal names n3", TimeSpan.Zero, async () =>
             await cluster[1].Node.PrepareLeavingAsync("n4", isAlive: true, Token) is { } wait
@@ -69,27 +69,27 @@ public sealed class LeavingTests
     public void Disk_that_overflows_gets_fewer_moves_and_then_rests()
     {
         var (time, disk) = (new SteppedTime(), new Disk("n4", 4));
-        var allowances = new MoveAllowances(time);
+        var allowances = new MoveLimits(time);
 
         foreach (var (moves, next) in new[] { (32, 8), (8, 2), (2, 1) })
         {
-            allowances.Overflowed(disk, moves);
-            allowances.Overflowed(disk, moves); // Another table meets the same overflow.
+            allowances.ReportOverflow(disk, moves);
+            allowances.ReportOverflow(disk, moves); // Another table meets the same overflow.
             Assert.Equal((0, false), (allowances.Of(disk), allowances.IsFull(disk)));
             time.Now += TimeSpan.FromSeconds(5);
             Assert.Equal(next, allowances.Of(disk));
         }
 
-        allowances.Overflowed(disk, 1);
+        allowances.ReportOverflow(disk, 1);
         time.Now += TimeSpan.FromMinutes(9);
         Assert.Equal((0, true), (allowances.Of(disk), allowances.IsFull(disk)));
-        Assert.Equal(MoveAllowances.Maximum, allowances.Of(disk with { Id = 5 }));
+        Assert.Equal(MoveLimits.Maximum, allowances.Of(disk with { Id = 5 }));
         time.Now += TimeSpan.FromMinutes(2);
-        allowances.Overflowed(disk, 1);
+        allowances.ReportOverflow(disk, 1);
         time.Now += TimeSpan.FromMinutes(19);
         Assert.True(allowances.IsFull(disk));
         allowances.Reset();
-        Assert.Equal(MoveAllowances.Maximum, allowances.Of(disk));
+        Assert.Equal(MoveLimits.Maximum, allowances.Of(disk));
     }
 
     private sealed class SteppedTime : TimeProvider

@@ -13,7 +13,7 @@ public sealed class LoweredCopiesTests
     [InlineData(1, 1, 1)]
     public void Numbers_that_meet_among_n_meet_among_the_old_holders(int n, int w, int r)
     {
-        var holders = new HolderSet(1, ["n1", "n2", "n3", "n4", "n5"], 0, HolderSet.First(5));
+        var holders = new HolderSet(1, ["n1", "n2", "n3", "n4", "n5"], 0, HolderSet.MaskOfFirst(5));
         var options = new RowOptions(w, r, N: n);
 
         Assert.Equal(

@@ -140,8 +140,8 @@ public sealed class MergedValueTests
         copies[2].IsAway = false;
         Assert.Equal(
             (Row(2), Row(8)), (await copies[1].ValueAsync("anew", _all), await copies[1].ValueAsync("grown", _all)));
-        var record = copies[1].Node.Own.Open().Find(CopyKey.Of(copies[1].Table.Created, "anew"u8));
-        Assert.Equal(mayBranch, CopyRecord.Read(record).Merged!.IsBranched);
+        var record = copies[1].Node.Local.Open().Find(StorageKeys.Of(copies[1].Table.Created, "anew"u8));
+        Assert.Equal(mayBranch, ReplicaRecord.Read(record).Merged!.IsBranched);
     }
 
     [Fact]

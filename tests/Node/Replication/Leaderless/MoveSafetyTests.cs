@@ -71,21 +71,21 @@ public sealed class MoveSafetyTests
         await using var cluster = await TestPlacement.StartAsync(4, 4);
         var (source, before) = (cluster[3].Node, cluster.Report.Layout.Version);
         var key = Encoding.UTF8.GetBytes(cluster.KeyApartFrom(4));
-        var (place, record) = (Partitions.PlaceOf(cluster[1].Table, key), await RecordAsync(cluster));
+        var (place, record) = (Partitions.StorageKeyOf(cluster[1].Table, key), await RecordAsync(cluster));
         CopyRequest[] requests =
         [
             CopyRequest.Write(place, record, generation: 0),
-            new(CopyQuestion.Layout, place, (ulong)before, default),
+            new(ReplicaRequestKind.Layout, place, (ulong)before, default),
         ];
         var disk = new TaskCompletionSource();
-        var slowSync = source.Own.Open().ApplyAsync([new CopyWrite(place, kept =>
+        var slowSync = source.Local.Open().ApplyAsync([new CopyWrite(place, kept =>
         {
             disk.Task.Wait(Cancellation);
             return kept;
         })]);
 
-        var frame = CopyFrames.Ask(new CopyFacts(cluster[3].Holders).Encode(), requests).AsMemory(Frame.HeadLength);
-        var answering = source.AnswerAsync(PeerChannel.CopyWrites, frame, Cancellation);
+        var frame = ReplicaFrames.EncodeRequests(new CopyFacts(cluster[3].Current).Encode(), requests).AsMemory(Frame.HeadLength);
+        var answering = source.RespondAsync(PeerChannel.CopyWrites, frame, Cancellation);
         try
         {
             await cluster.BeginMovesAsync(members: 4, from: [3]);
@@ -96,7 +96,7 @@ public sealed class MoveSafetyTests
         }
 
         await slowSync;
-        var (_, answers) = CopyFrames.ReadAnswer((await answering).AsMemory(Frame.HeadLength), requests.Length);
+        var (_, answers) = ReplicaFrames.DecodeResponses((await answering).AsMemory(Frame.HeadLength), requests.Length);
         var named = answers[1].Record[sizeof(ulong)..];
         Assert.True(answers[0].IsDone);
         Assert.True(!named.IsEmpty && TableLayout.VersionOf(named.Span) > before, "the answer names no newer layout");
@@ -146,8 +146,8 @@ public sealed class MoveSafetyTests
     private static async Task<ReadOnlyMemory<byte>> RecordAsync(TestPlacement cluster, string key = "model")
     {
         Assert.IsType<RowOutcome.Written>(await cluster[1].PutAsync(key, "1", _all));
-        var place = Partitions.PlaceOf(cluster[1].Table, Encoding.UTF8.GetBytes(key));
-        return cluster.HoldersOf(key)[0].Node.Own.Open().Find(place);
+        var place = Partitions.StorageKeyOf(cluster[1].Table, Encoding.UTF8.GetBytes(key));
+        return cluster.HoldersOf(key)[0].Node.Local.Open().Find(place);
     }
 
     /// <summary>Leaves the rows on some of the holders, as writes do that reached no others.</summary>

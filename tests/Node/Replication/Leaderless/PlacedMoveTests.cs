@@ -69,20 +69,20 @@ public sealed class PlacedMoveTests
     {
         await using var cluster = await TestPlacement.StartAsync(3, 3);
         await Task.WhenAll(_keys.Select(key => cluster[1].PutAsync(key, "1", _all)));
-        cluster.Leads = false;
+        cluster.IsLeader = false;
         await cluster[1].Node.Placement.PauseAsync(true, Cancellation);
         await cluster[3].LoseDiskAsync();
         cluster[3].Begin();
 
         Assert.Equal("1", await cluster[3].ValueAsync("k00", new RowOptions(R: 1)));
         Assert.IsType<RowOutcome.TooFewCopies>(await cluster[2].GetAsync("k00", _all));
-        Assert.Equal(1, cluster[3].Node.Incomplete);
+        Assert.Equal(1, cluster[3].Node.IncompleteTables);
         await cluster[1].Node.Placement.PauseAsync(false, Cancellation);
-        cluster.Leads = true;
+        cluster.IsLeader = true;
         await cluster.SettleAsync();
 
         Assert.All(_keys, key => Assert.Equal(3, cluster.Having(key).Length));
-        Assert.Equal(0, cluster[3].Node.Incomplete);
+        Assert.Equal(0, cluster[3].Node.IncompleteTables);
     }
 
     [Fact]

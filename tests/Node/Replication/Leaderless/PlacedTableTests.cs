@@ -46,7 +46,7 @@ public sealed class PlacedTableTests
     {
         await using var cluster = await TestPlacement.StartAsync(nodes: 1, members: 1, n: 1);
         await cluster[1].PutAsync("k", "1");
-        var (copy, partitions) = (cluster[1].Node.Own.Open(), Partitions.Of(cluster[1].Table).ToList());
+        var (copy, partitions) = (cluster[1].Node.Local.Open(), Partitions.Of(cluster[1].Table).ToList());
         Assert.NotEqual(0, partitions.Sum(copy.WritesIn));
 
         cluster[1].Drop();

@@ -24,7 +24,7 @@ public sealed class PlacementMutantTests
         [ShrinkWithoutFill] = _moves.The_holder_that_stays_when_n_falls_gets_what_a_majority_had,
         [StandInCountsStrictly] = _moves.A_write_that_is_not_sloppy_counts_no_stand_in,
         [DropUndelivered] = _moves.A_stray_goes_only_when_all_holders_have_it,
-        [SweepIgnoresStrays] = _moves.A_stray_that_is_delivered_late_brings_no_deleted_row_back,
+        [SweepIgnoresHintedRows] = _moves.A_stray_that_is_delivered_late_brings_no_deleted_row_back,
         [DiskByName] = new PlacedMoveTests().A_lost_disk_counts_for_nothing_until_it_is_filled,
         [OriginOutlivesPartition] = new StandInTests().A_node_that_has_handed_a_row_over_replaces_no_version_unread,
     };

@@ -37,7 +37,7 @@ public sealed class PlannerTests
     public void A_member_that_is_down_keeps_its_partitions_and_gets_no_more()
     {
         var plan = new Planner(Members(4), 3, "t").Plan(_empty);
-        var members = Members(5).Select((member, at) => member with { Takes = at is 1 or 2 or 3 });
+        var members = Members(5).Select((member, at) => member with { AcceptsPartitions = at is 1 or 2 or 3 });
 
         Assert.Equal(plan.Select(Names), new Planner(members, 3, "t").Plan(plan).Select(Names));
     }

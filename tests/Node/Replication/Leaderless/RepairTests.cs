@@ -31,11 +31,11 @@ public sealed class RepairTests
         await using var copies = TestCopies.Start(2);
         var gate = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         copies[2].Arriving = (_, _) => gate.Task;
-        var first = copies[1].Node.Survey.CompareAsync(copies[1].Table, Cancellation);
+        var first = copies[1].Node.Admin.CompareAsync(copies[1].Table, Cancellation);
 
         // Without other voters, the second has nothing else to wait for.
         copies.SetVoters([1]);
-        var second = copies[1].Node.Survey.CompareAsync(copies[1].Table, Cancellation);
+        var second = copies[1].Node.Admin.CompareAsync(copies[1].Table, Cancellation);
         var hasPassed = second.IsCompleted && !first.IsCompleted;
         gate.SetResult();
 
@@ -63,12 +63,12 @@ public sealed class RepairTests
         Assert.Equal(Enumerable.Reverse(keys), await ListAsync(copies[1], descending: true));
 
         copies[2].Arriving = copies[3].Arriving = null;
-        while ((await copies[1].Node.Survey.CompareAsync(copies[1].Table, Cancellation)).Any(other => !other.Result.IsWhole))
+        while ((await copies[1].Node.Admin.CompareAsync(copies[1].Table, Cancellation)).Any(other => !other.Result.IsFinished))
         {
             // A frame was lost before the way was open.
         }
 
-        await copies[1].Node.Survey.CompareAsync(copies[1].Table, Cancellation);
+        await copies[1].Node.Admin.CompareAsync(copies[1].Table, Cancellation);
         Assert.Equal(keys.Count, Assert.Single((await copies[1].StatesAsync()).Distinct())!.Rows);
     }
 
@@ -83,17 +83,17 @@ public sealed class RepairTests
         await copies[3].LoseDiskAsync(part);
         copies[2].Begin();
         copies[3].Begin();
-        await copies[2].Node.Survey.CompareAsync(copies[2].Table, Cancellation);
+        await copies[2].Node.Admin.CompareAsync(copies[2].Table, Cancellation);
         Assert.Equal(new RowOutcome.TooFewCopies(1, 2, 3), await copies[2].GetAsync("42"));
 
-        await copies[2].Node.Survey.AcceptLossAsync(copies[2].Table, Cancellation);
+        await copies[2].Node.Admin.AcceptLossAsync(copies[2].Table, Cancellation);
         Assert.Equal("1", await copies[2].ValueAsync("42"));
     }
 
     [Fact]
     public void Hints_are_bounded_and_a_row_missed_during_delivery_stays_noted()
     {
-        var hints = new Hints(mostBytes: 100);
+        var hints = new Hints(maxBytes: 100);
         Assert.Equal([true, true, true, false], [hints.Add([1]), hints.Add([2]), hints.Add([1]), hints.Add([3])]);
         Assert.Equal(2, hints.Take(10).Count);
         hints.Add([1]);

@@ -83,10 +83,10 @@ public sealed class RepeatedWriteTests
     public async Task Row_with_as_many_writers_as_it_may_have_can_be_deleted()
     {
         await using var cluster = await TestPlacement.StartAsync(1, 1, n: 1, conflicts: "record");
-        var seen = Seen.Of([.. Enumerable.Range(1, CopyRecord.MaxOrigins).Select(origin => ((ulong)origin, 1L))]);
+        var seen = VersionVector.Of([.. Enumerable.Range(1, ReplicaRecord.MaxOrigins).Select(origin => ((ulong)origin, 1L))]);
         var value = new CopyValue(1, 1, 0, "{}"u8.ToArray());
         var version = new RowVersion(Stamp.At(1, 1), IsDelete: false, value.Encode());
-        await cluster.PlantAsync(cluster[1], "k", CopyRecord.Encode(RowVersions.Of(seen, [version])));
+        await cluster.PlantAsync(cluster[1], "k", ReplicaRecord.Encode(RowVersions.Of(seen, [version])));
 
         Assert.IsType<RowOutcome.TooManyWriters>(await cluster[1].PutAsync("k", Mine));
         Assert.IsType<RowOutcome.Removed>(await cluster[1].DeleteAsync("k"));
@@ -130,7 +130,7 @@ public sealed class RepeatedWriteTests
         await using var copies = TestCopies.Start(1);
         await AttemptAsync(copies[1], Mine, ageMs: 1);
         await Eventually.HoldsAsync(
-            "it is saved", () => copies[1].Node.Own.Open().FindNote(FolderNotes.Repeats).Length > 0);
+            "it is saved", () => copies[1].Node.Local.Open().FindMetadata(MetadataKeys.Retries).Length > 0);
         await copies[1].StopAsync();
         copies[1].Begin();
 
@@ -237,6 +237,6 @@ public sealed class RepeatedWriteTests
     }
 
     private static WantedWrite Write(string? value, Repetition? repetition = null) => value is null
-        ? new WantedWrite { Repetition = repetition }
-        : new WantedWrite { Value = Encoding.UTF8.GetBytes(value), Repetition = repetition };
+        ? new WantedWrite { Retry = repetition }
+        : new WantedWrite { Value = Encoding.UTF8.GetBytes(value), Retry = repetition };
 }

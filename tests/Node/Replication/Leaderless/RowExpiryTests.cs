@@ -56,7 +56,7 @@ public sealed class RowExpiryTests
     public async Task Expired_versions_never_fill_a_row()
     {
         await using var copies = Start("record");
-        for (var beat = 0; beat < 3 * LeaderlessRows.MostVersions; beat++)
+        for (var beat = 0; beat < 3 * LeaderlessRows.MaxVersions; beat++)
         {
             copies[1].Time.Ahead = copies[2].Time.Ahead = TimeSpan.FromHours(2 * beat);
             Assert.IsType<RowOutcome.Written>(

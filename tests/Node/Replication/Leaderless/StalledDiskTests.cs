@@ -14,20 +14,20 @@ public sealed class StalledDiskTests
         await using var copies = TestCopies.Start(3);
         var (node, value) = (copies[1], $"\"{new string('v', 1 << 20)}\"");
         Assert.IsType<RowOutcome.Written>(await node.PutAsync("first", "1", new RowOptions(W: RowOptions.All)));
-        var copy = node.Node.Own.Open();
+        var copy = node.Node.Local.Open();
         var stalled = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         using var resumed = new ManualResetEventSlim();
-        _ = copy.NoteAsync(() =>
+        _ = copy.StoreMetadataAsync(() =>
         {
             stalled.SetResult();
             resumed.Wait(Cancellation);
-            return copy.Facts ?? [];
+            return copy.StoredGossip ?? [];
         });
         RowOutcome late;
         try
         {
             await stalled.Task.WaitAsync(Cancellation);
-            for (var row = 0; !copy.IsBehind; row++)
+            for (var row = 0; !copy.IsBacklogged; row++)
             {
                 Assert.IsType<RowOutcome.Written>(await node.PutAsync($"{row}", value));
             }

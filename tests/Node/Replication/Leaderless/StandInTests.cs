@@ -20,7 +20,7 @@ public sealed class StandInTests
         Assert.IsType<RowOutcome.TooFewCopies>(await cluster[1].GetAsync(key, _sloppy));
         Assert.IsType<RowOutcome.TooFewCopies>(await cluster[1].PutAsync(key, "0"));
         var written = Assert.IsType<RowOutcome.Written>(await cluster[1].PutAsync(key, "1", _sloppy));
-        Assert.Equal((new CopyCount(2, 3) { StandIns = 2 }, false), (written.Copies, written.IsEnough));
+        Assert.Equal((new CopyCount(2, 3) { StandIns = 2 }, false), (written.Replicas, written.IsEnough));
         Assert.Equal("1", await other.ValueAsync(key, _sloppy));
         Assert.IsType<RowOutcome.TooFewCopies>(await other.GetAsync(key, new RowOptions(R: 1)));
 
@@ -43,7 +43,7 @@ public sealed class StandInTests
         await using var cluster = await TestPlacement.StartAsync(4, 4);
         var (key, all) = (cluster.KeyApartFrom(4), new RowOptions(W: RowOptions.All));
         await cluster[1].PutAsync(key, "1", all);
-        var old = cluster[1].Node.Own.Open().Find(Partitions.PlaceOf(cluster[1].Table, Encoding.UTF8.GetBytes(key)));
+        var old = cluster[1].Node.Local.Open().Find(Partitions.StorageKeyOf(cluster[1].Table, Encoding.UTF8.GetBytes(key)));
         await cluster[1].DeleteAsync(key, terms: all);
         await cluster.SweepAsync(1);
         await cluster.PlantAsync(cluster[4], key, old);
@@ -72,7 +72,7 @@ public sealed class StandInTests
 
         var found = Assert.IsType<RowOutcome.Found>(await cluster[1].GetAsync(key));
         Assert.Equal(["2", "1"], found.Versions.Select(version => Encoding.UTF8.GetString(version.Value.Span)));
-        var open = await cluster[4].Node.Survey.FindConflictsAsync(
+        var open = await cluster[4].Node.Admin.FindConflictsAsync(
             cluster[4].Table, default, 10, 1 << 20, TestContext.Current.CancellationToken);
         Assert.Equal(key, Encoding.UTF8.GetString(Assert.Single(open).Key));
     }

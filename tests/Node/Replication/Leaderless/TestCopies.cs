@@ -47,10 +47,10 @@ internal sealed class TestCopies : IAsyncDisposable
     /// <summary>Commits a configuration with some voters, in the logs of some nodes or else of all. The other nodes are learners.</summary>
     public void SetVoters(int[] voters, params int[] told)
     {
-        var index = _nodes.Max(node => node.Holders.Configuration) + 1;
+        var index = _nodes.Max(node => node.Current.Configuration) + 1;
         foreach (var node in Enumerable.Range(1, _nodes.Count).Where(node => told.Length == 0 || told.Contains(node)))
         {
-            this[node].Holders = new CopyHolders(index, [.. voters.Select(voter => $"n{voter}")], Array.IndexOf(voters, node))
+            this[node].Current = new CopyHolders(index, [.. voters.Select(voter => $"n{voter}")], Array.IndexOf(voters, node))
             {
                 Learners = [.. Enumerable.Range(1, _nodes.Count).Except(voters).Select(learner => $"n{learner}")],
             };
@@ -61,7 +61,7 @@ internal sealed class TestCopies : IAsyncDisposable
     public void SetMembers(params int[] voters)
     {
         SetVoters(voters);
-        _nodes.ForEach(node => node.Holders = node.Holders with { Learners = [] });
+        _nodes.ForEach(node => node.Current = node.Current with { Learners = [] });
     }
 
     /// <summary>Has each node sweep its tombstones some times.</summary>
@@ -97,14 +97,14 @@ internal sealed class TestCopies : IAsyncDisposable
 }
 
 /// <summary>One node's copy and what it needs of agreement.</summary>
-internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
+internal sealed class TestHolder : IReplicaNodes, IReplicaLink, IAsyncDisposable
 {
     private readonly string _data;
     private readonly string _name;
     private readonly IReadOnlyList<TestHolder> _all;
     private readonly IPlacementLog? _log;
     private readonly Lock _applying = new();
-    private ICopyDuties? _duties;
+    private IReplicaHandler? _duties;
     private LeaderlessNode? _node;
 
     public TestHolder(string data, string name, IReadOnlyList<TestHolder> all, int count, IPlacementLog? log = null)
@@ -114,13 +114,13 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
         Directory.CreateDirectory(data);
         Store = RowStore.Open(Path.Combine(data, "rows"), new RowStoreOptions { BlockCacheBytes = 8 << 20, WriteBufferBytes = 1 << 20 });
         string[] nodes = [.. Enumerable.Range(1, count).Select(at => $"n{at}")];
-        Holders = new CopyHolders(0, [.. nodes], Array.IndexOf(nodes, name));
+        Current = new CopyHolders(0, [.. nodes], Array.IndexOf(nodes, name));
         Begin();
     }
 
     public RowStore Store { get; }
 
-    public CopyHolders Holders { get; set; }
+    public CopyHolders Current { get; set; }
 
     public ShiftedTime Time { get; } = new();
 
@@ -162,7 +162,7 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
     /// <summary>Whether its comparisons, hand-offs and strays reach the others.</summary>
     public bool SendsRepairs { get; set; } = true;
 
-    public ICopyDuties? CopyDuties
+    public IReplicaHandler? ReplicaHandler
     {
         set => _duties = value;
     }
@@ -171,19 +171,19 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    public ICopyLink? LinkTo(string id)
+    public IReplicaLink? LinkTo(string id)
     {
         var other = _all.SingleOrDefault(node => node._name == id && !node.IsAway && !IsAway);
         return other is null || SendsRepairs ? other : new LinkWithoutRepairs(other);
     }
 
-    public async ValueTask<TReply> AskCopyAsync<TReply>(
+    public async ValueTask<TReply> CallReplicaAsync<TReply>(
         PeerChannel channel, ReadOnlyMemory<byte> frame, Func<ReadOnlyMemory<byte>, TReply> read, TimeSpan limit, CancellationToken token)
     {
         await Task.Yield();
         await (Arriving?.Invoke(channel, frame[Frame.HeadLength..].ToArray()) ?? Task.CompletedTask);
         var answer = _duties is { } duties && !IsAway
-            ? await duties.AnswerAsync(channel, frame[Frame.HeadLength..].ToArray(), token)
+            ? await duties.RespondAsync(channel, frame[Frame.HeadLength..].ToArray(), token)
             : throw new PeerUnavailableException("it is away");
         return read(answer.AsMemory(Frame.HeadLength));
     }
@@ -211,7 +211,7 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
             RecordMemory = new MemoryBudget("records", RecordBytes),
             Log = _log ?? new FollowerLog(),
             CatchUp = _ => Task.FromResult(IsCaughtUp),
-            HasRoomForRepairs = () => HasRoomForRepairs,
+            HasSpaceForRepairs = () => HasRoomForRepairs,
             Stop = (_, why) => Stopped = why,
             Epoch = Epoch,
             ClusterId = (ulong)Epoch,
@@ -261,7 +261,7 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
 
     /// <summary>Gathers the rows of all copies into a file, as for a backup.</summary>
     public async Task<CopiesFile> BackUpAsync() =>
-        await (await Node.GatherAsync(isLocal: false, Cancellation))!.SaveAsync(Cancellation);
+        await (await Node.StartBackupAsync(isLocal: false, Cancellation))!.SaveAsync(Cancellation);
 
 
     /// <summary>Starts it anew in a folder that was made of a backup with some rows.</summary>
@@ -308,7 +308,7 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
         }
     }
 
-    public async Task<CopyState?[]> StatesAsync() => [.. (await Node.Survey.AskAsync(Table, Cancellation)).Select(copy => copy.State)];
+    public async Task<CopyState?[]> StatesAsync() => [.. (await Node.Admin.GetStatisticsAsync(Table, Cancellation)).Select(copy => copy.State)];
 
     /// <summary>Has it take no part in comparisons and hand-offs that others begin.</summary>
     public void RefuseRepairs() => Arriving = (channel, _) => channel == PeerChannel.CopyComparisons ? throw new PeerUnavailableException("lost") : Task.CompletedTask;
@@ -334,7 +334,7 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
 
     private sealed class FollowerLog : IPlacementLog
     {
-        public bool Leads => false;
+        public bool IsLeader => false;
 
         public int StateVersion => EntryCodec.Format;
 
@@ -342,13 +342,13 @@ internal sealed class TestHolder : ICopyHolders, ICopyLink, IAsyncDisposable
             new(new Proposal.NotLeader());
     }
 
-    private sealed class LinkWithoutRepairs(ICopyLink link) : ICopyLink
+    private sealed class LinkWithoutRepairs(IReplicaLink link) : IReplicaLink
     {
-        public ValueTask<TReply> AskCopyAsync<TReply>(
+        public ValueTask<TReply> CallReplicaAsync<TReply>(
             PeerChannel channel, ReadOnlyMemory<byte> frame, Func<ReadOnlyMemory<byte>, TReply> read, TimeSpan limit,
             CancellationToken token) => channel == PeerChannel.CopyComparisons
                 ? throw new PeerUnavailableException("lost")
-                : link.AskCopyAsync(channel, frame, read, limit, token);
+                : link.CallReplicaAsync(channel, frame, read, limit, token);
     }
 }
 

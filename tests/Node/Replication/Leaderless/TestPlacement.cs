@@ -20,7 +20,7 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
 
     private TestPlacement(string conflicts) => _conflicts = conflicts;
 
-    public bool Leads { get; set; } = true;
+    public bool IsLeader { get; set; } = true;
 
     public int StateVersion => EntryCodec.Format;
 
@@ -50,9 +50,9 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
         TableLayout? layout = null;
         await Eventually.HoldsAsync("all members answer", TimeSpan.Zero, async () =>
         {
-            await placement.MeetMembersAsync(TimeSpan.MaxValue, Cancellation);
+            await placement.PollMembersAsync(TimeSpan.MaxValue, Cancellation);
             layout = placement.FirstLayout(n, PartitionCount, "carts");
-            return layout?.Partitions.SelectMany(one => one.Holders).Distinct().Count(disk => disk.Id != 0) == members;
+            return layout?.Partitions.SelectMany(one => one.Owners).Distinct().Count(disk => disk.Id != 0) == members;
         });
         cluster.Apply(
             EntryCodec.EncodeTransaction(Transaction.Of(cluster.Definition(n), PlacementRows.Put("carts", layout!))));
@@ -70,16 +70,16 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
     {
         var settings = this[1].Node.Placement.Settings.With(node, new MemberPlace());
         var put = new Operation.Put(SystemTables.Placement, "$members"u8.ToArray(), settings.Encode(), SystemTables.ContentType);
-        Apply(EntryCodec.EncodeTransactionOf(EntryFormats.OfPlacement, Transaction.Of(put)));
+        Apply(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfPlacement, Transaction.Of(put)));
     }
 
     /// <summary>Commits a configuration in which the first member is the only voter.</summary>
     public void SetMembers(params int[] members)
     {
-        var index = _nodes.Max(node => node.Holders.Configuration) + 1;
+        var index = _nodes.Max(node => node.Current.Configuration) + 1;
         foreach (var (at, node) in _nodes.Index())
         {
-            node.Holders = new CopyHolders(index, [$"n{members[0]}"], at + 1 == members[0] ? 0 : -1)
+            node.Current = new CopyHolders(index, [$"n{members[0]}"], at + 1 == members[0] ? 0 : -1)
             {
                 Learners = [.. members.Skip(1).Select(member => $"n{member}")],
             };
@@ -89,7 +89,7 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
     }
 
     public TestHolder[] HoldersOf(string key) =>
-        [.. this[1].Node.Placement.Locate(this[1].Table, Encoding.UTF8.GetBytes(key))!.Value.Layout.Holders
+        [.. this[1].Node.Placement.Locate(this[1].Table, Encoding.UTF8.GetBytes(key))!.Value.Layout.Owners
             .Select(disk => this[disk.Node[1] - '0'])];
 
     /// <summary>A key that some nodes do not hold.</summary>
@@ -98,15 +98,15 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
 
     /// <summary>The members whose disks have a record of a key.</summary>
     public TestHolder[] Having(string key) => [.. Members.Where(node =>
-        !node.Node.Own.Open().Find(Partitions.PlaceOf(this[1].Table, Encoding.UTF8.GetBytes(key))).IsEmpty)];
+        !node.Node.Local.Open().Find(Partitions.StorageKeyOf(this[1].Table, Encoding.UTF8.GetBytes(key))).IsEmpty)];
 
     /// <summary>Waits until the leader knows every disk, nothing moves, and no member has strays.</summary>
     public Task SettleAsync() =>
         Eventually.HoldsAsync("the table is at rest", TimeSpan.FromMilliseconds(20), async () =>
         Members.All(
-            node => node.IsAway || Report.Members.Any(share => share.Member.Disk.Id == node.Node.Own.Open().Origin))
+            node => node.IsAway || Report.Members.Any(share => share.Member.Disk.Id == node.Node.Local.Open().Origin))
         && Report.IsSettled
-        && (await this[1].StatesAsync()).All(state => state is null or { Strays: 0 }));
+        && (await this[1].StatesAsync()).All(state => state is null or { HintedRows: 0 }));
 
     /// <summary>Has the first nodes be the members, and some of them give all their partitions away at once.</summary>
     public async Task BeginMovesAsync(int members, int[] from, int? n = null)
@@ -166,9 +166,9 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
     }
 
     /// <summary>Puts a record on one disk, as a request that was cut off may.</summary>
-    public Task PlantAsync(TestHolder node, string key, ReadOnlyMemory<byte> record) => node.Node.Own.Open().ApplyAsync(
+    public Task PlantAsync(TestHolder node, string key, ReadOnlyMemory<byte> record) => node.Node.Local.Open().ApplyAsync(
         [new CopyWrite(
-            Partitions.PlaceOf(this[1].Table, Encoding.UTF8.GetBytes(key)), kept => CopyRecord.Merge(kept, record))]);
+            Partitions.StorageKeyOf(this[1].Table, Encoding.UTF8.GetBytes(key)), kept => ReplicaRecord.Merge(kept, record))]);
 
     public async ValueTask DisposeAsync()
     {

@@ -45,7 +45,7 @@ public sealed class TombstoneSweepTests
         copies.SetVoters(hasVote ? [1, 2, 3] : [1, 2]);
         await Task.WhenAll(keys.Select(key => copies[1].DeleteAsync(key)));
         await copies.SweepAsync(3);
-        Assert.Equal(12, copies[1].Node.Sweep.Kept);
+        Assert.Equal(12, copies[1].Node.Sweep.RemainingTombstones);
 
         copies[3].IsAway = false;
         await copies.ForgetAsync();
@@ -66,8 +66,8 @@ public sealed class TombstoneSweepTests
         copies[2].IsAway = true;
         copies[2].Begin();
 
-        var answer = await copies[2].Node.AnswerAsync(PeerChannel.CopyWrites, frames.First(), TestContext.Current.CancellationToken);
-        Assert.True(CopyFrames.ReadAnswer(answer.AsMemory(Frame.HeadLength), 1).Answers[0].IsRefused(CopyRefusal.Past));
+        var answer = await copies[2].Node.RespondAsync(PeerChannel.CopyWrites, frames.First(), TestContext.Current.CancellationToken);
+        Assert.True(ReplicaFrames.DecodeResponses(answer.AsMemory(Frame.HeadLength), 1).Answers[0].IsRejected(ReplicaRejection.Past));
         Assert.Null(await copies[2].ValueAsync("42", new RowOptions(R: 1)));
     }
 
@@ -95,12 +95,12 @@ public sealed class TombstoneSweepTests
     [Fact]
     public void A_merged_row_that_is_made_anew_gets_no_columns_from_a_bare_tombstone()
     {
-        var full = CopyRecord.Encode(RowVersions.Of(MergedRow.None.Write(Stamp.At(1, 1), """{"old":1}"""u8.ToArray()).Write(Stamp.At(2, 1), null)));
+        var full = ReplicaRecord.Encode(RowVersions.Of(MergedRow.None.Write(Stamp.At(1, 1), """{"old":1}"""u8.ToArray()).Write(Stamp.At(2, 1), null)));
         var bare = Tombstones.WithoutColumns(full)!;
-        Assert.Equal(bare, CopyRecord.Merge(full, bare).ToArray());
-        Assert.Equal(bare, CopyRecord.Merge(bare, full).ToArray());
+        Assert.Equal(bare, ReplicaRecord.Merge(full, bare).ToArray());
+        Assert.Equal(bare, ReplicaRecord.Merge(bare, full).ToArray());
 
-        var anew = CopyRecord.Encode(RowVersions.Of(MergedRow.None.Write(Stamp.At(3, 2), """{"new":1}"""u8.ToArray())));
-        Assert.Equal("""{"new":1}"""u8.ToArray(), CopyRecord.Read(CopyRecord.Merge(bare, anew)).Newest!.Content.ToArray());
+        var anew = ReplicaRecord.Encode(RowVersions.Of(MergedRow.None.Write(Stamp.At(3, 2), """{"new":1}"""u8.ToArray())));
+        Assert.Equal("""{"new":1}"""u8.ToArray(), ReplicaRecord.Read(ReplicaRecord.Merge(bare, anew)).Newest!.Content.ToArray());
     }
 }

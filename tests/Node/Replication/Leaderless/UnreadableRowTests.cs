@@ -40,7 +40,7 @@ public sealed class UnreadableRowTests
         var both = first.Write(Stamp.At(2, 1), """{"n":2}"""u8.ToArray(), head).Merge(
             first.Write(Stamp.At(3, 2), null));
         Assert.True(both.Head.IsEmpty);
-        await StoreAsync(copies[1], "a", CopyRecord.Encode(RowVersions.Of(both)));
+        await StoreAsync(copies[1], "a", ReplicaRecord.Encode(RowVersions.Of(both)));
 
         Assert.Equal("""{"n":2}""", await copies[1].ValueAsync("a"));
         Assert.Equal(2, Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("a", """{"n":3}""")).Row.Version);
@@ -64,7 +64,7 @@ public sealed class UnreadableRowTests
         }
 
         Assert.IsType<RowOutcome.Unreadable>(await copies[1].GetAsync("put"));
-        Assert.Equal(1, copies[1].Node.Measures.Unreadable.Count);
+        Assert.Equal(1, copies[1].Node.Metrics.Unreadable.Count);
         var (page, _) = await copies[1].Node.Pages.ReadAsync(
             copies[1].Table, KeyRange.All, descending: false, _all, TestContext.Current.CancellationToken);
         Assert.Equal("sound"u8.ToArray(), Assert.Single(page!.Rows).Key);
@@ -109,8 +109,8 @@ public sealed class UnreadableRowTests
 
     private static async Task StoreAsync(TestHolder node, string key, byte[] record)
     {
-        var copy = await node.Node.Own.OpenAsync(node.Table.Created);
+        var copy = await node.Node.Local.OpenAsync(node.Table.Created);
         await copy.WriteAsync(
-            [new CopyWrite(CopyKey.Of(node.Table.Created, Encoding.UTF8.GetBytes(key)), _ => record)]);
+            [new CopyWrite(StorageKeys.Of(node.Table.Created, Encoding.UTF8.GetBytes(key)), _ => record)]);
     }
 }

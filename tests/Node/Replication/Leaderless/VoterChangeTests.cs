@@ -42,7 +42,7 @@ public sealed class VoterChangeTests
         copies[3].Begin();
         await copies[1].PrepareAsync("n3");
         Assert.Equal("1", await copies[2].ValueAsync("42", One));
-        Assert.InRange(Assert.IsType<RowOutcome.Written>(await copies[3].PutAsync("43", "2", One)).Copies.Having, 2, 3);
+        Assert.InRange(Assert.IsType<RowOutcome.Written>(await copies[3].PutAsync("43", "2", One)).Replicas.Acknowledged, 2, 3);
 
         copies.SetVoters([1, 2], told: [1, 2]);
         await copies[1].PutAsync("44", "3", new RowOptions(W: RowOptions.All));
@@ -67,7 +67,7 @@ public sealed class VoterChangeTests
         copies.SetVoters([1, 2, 3]);
         copies.SetVoters([1, 2, 3, 4], told: [2, 3, 4]);
         var written = Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("42", "1"));
-        Assert.Equal((true, 4), (written.Copies.Having >= 3, written.Copies.Of));
+        Assert.Equal((true, 4), (written.Replicas.Acknowledged >= 3, written.Replicas.Total));
 
         await copies[2].StatesAsync();
         await copies[1].StopAsync();
@@ -86,7 +86,7 @@ public sealed class VoterChangeTests
         Assert.Equal(first.Length, second.Length);
 
         await copies[1].PutAsync("42", "3");
-        Assert.Equal(2, Assert.Single(await copies[2].Node.Survey.FindConflictsAsync(copies[2].Table, default, 10, 1000, TestContext.Current.CancellationToken)).Versions.Count);
+        Assert.Equal(2, Assert.Single(await copies[2].Node.Admin.FindConflictsAsync(copies[2].Table, default, 10, 1000, TestContext.Current.CancellationToken)).Versions.Count);
     }
 
     [Fact]
@@ -120,10 +120,10 @@ public sealed class VoterChangeTests
         await copies[3].LoseDiskAsync();
         copies[3].IsAway = true;
         copies[3].Begin();
-        Assert.Equal(1, copies[3].Node.Incomplete);
+        Assert.Equal(1, copies[3].Node.IncompleteTables);
 
         copies[3].IsAway = false;
-        await Eventually.HoldsAsync("it is filled", () => copies[3].Node.Incomplete == 0);
+        await Eventually.HoldsAsync("it is filled", () => copies[3].Node.IncompleteTables == 0);
         Assert.Equal(1, (await copies[1].StatesAsync())[2]!.Rows);
     }
 
@@ -134,10 +134,10 @@ public sealed class VoterChangeTests
             3, """{"key":"given","leaderless":{"w":"all","r":1},"conflicts":"newest"}""");
         copies.SetVoters([1, 2]);
         Assert.Equal(
-            new CopyCount(2, 2), Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("42", "1")).Copies);
+            new CopyCount(2, 2), Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("42", "1")).Replicas);
         copies.SetVoters([1, 2, 3]);
         Assert.Equal(
-            new CopyCount(3, 3), Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("42", "2")).Copies);
+            new CopyCount(3, 3), Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("42", "2")).Replicas);
         Assert.Equal(5, RaftCluster.Node.Core.Tables.LeaderlessDefinition.FormatOf(copies[1].Table.Definition.Leaderless));
     }
 }

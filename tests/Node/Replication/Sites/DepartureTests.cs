@@ -156,7 +156,7 @@ public sealed class DepartureTests
         _ = await HearNothingAsync("ap");
         Assert.Equal("", await SitesAsync(us));
 
-        async Task<LinkFault?> HearNothingAsync(string name)
+        async Task<LinkException?> HearNothingAsync(string name)
         {
             var local = new LocalSite(us.Consensus, us.Store, new(), TimeProvider.System, (_, _) => null);
             using var before = us.Store.Read();

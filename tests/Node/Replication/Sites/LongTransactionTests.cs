@@ -39,7 +39,7 @@ public sealed class LongTransactionTests
         var revision = await PatchLongRowsAsync(eu);
         using var rows = eu.Store.Read();
         var site = SiteRow.Read(rows, "us")!;
-        var changes = new SharedChanges(
+        var changes = new SitePageBuilder(
             rows, eu.Services.Definitions, OwnSite.Read(rows)!, site, site.Id, TimeProvider.System);
 
         List<byte[]> parts = [changes.Follow(revision).Changes.ToArray()];
@@ -79,12 +79,12 @@ public sealed class LongTransactionTests
         var local = new LocalSite(
             us.Consensus, us.Store, new(), TimeProvider.System,
             static (_, weight) => weight > 100 ? "no room" : null);
-        var (changes, stop) = (new byte[StagedParts.Longest + 1], TestContext.Current.CancellationToken);
+        var (changes, stop) = (new byte[StagedParts.MaxChunkBytes + 1], TestContext.Current.CancellationToken);
 
         await local.StageAsync(Site(), new StagedParts(0, Weight: 100), changes, stop);
-        await Assert.ThrowsAsync<LinkFault>(() => local.StageAsync(Site(), new(1, Weight: 200), changes, stop));
+        await Assert.ThrowsAsync<LinkException>(() => local.StageAsync(Site(), new(1, Weight: 200), changes, stop));
         var first = Assert.Single(us.RowsOf(SystemTables.Staged));
-        await Assert.ThrowsAsync<LinkFault>(() => local.StageAsync(Site(), new(0, Weight: 100), changes, stop));
+        await Assert.ThrowsAsync<LinkException>(() => local.StageAsync(Site(), new(0, Weight: 100), changes, stop));
         Assert.Equal(first.Revision, Assert.Single(us.RowsOf(SystemTables.Staged)).Revision);
 
         await local.ApplyAsync(Site(), default, [], stop);

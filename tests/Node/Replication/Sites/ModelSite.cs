@@ -91,7 +91,7 @@ internal sealed class ModelSite : IDisposable
         using var rows = _store.Read();
         var link = _links[asker.Number];
         var site = new SiteRow([], link.Position, [], link.Id) { Name = asker.Own.Name };
-        var changes = new SharedChanges(rows, _definitions, Own, site, asker.Id, TimeProvider.System)
+        var changes = new SitePageBuilder(rows, _definitions, Own, site, asker.Id, TimeProvider.System)
         {
             Format = format,
         };
@@ -117,14 +117,14 @@ internal sealed class ModelSite : IDisposable
     public void Hear(ModelSite other)
     {
         var copies = Ask(other);
-        var (page, parts) = (_links[other.Number].Page!, new ChangeParts(long.MaxValue));
+        var (page, parts) = (_links[other.Number].Page!, new ChangeChunks(long.MaxValue));
         using (var rows = _store.Read())
         {
             var table = _definitions.Find(rows, Shared, Revision)!;
             foreach (var change in SiteChange.ReadAll(page.Changes))
             {
                 if (change.Kind == SiteChangeKind.Commit
-                    || HeardChanges.IsNew(rows, table, change.Kind, SharedRecord.Read(change.Record)))
+                    || IncomingChanges.IsNew(rows, table, change.Kind, SharedRecord.Read(change.Record)))
                 {
                     var isJustLost = change.Kind == SiteChangeKind.Lost && !copies;
                     parts.Add(isJustLost ? change with { Kind = SiteChangeKind.JustLost } : change);
@@ -145,7 +145,7 @@ internal sealed class ModelSite : IDisposable
     public void Sweep()
     {
         var heads = _links.Where((_, at) => at != Number).Select(static link => link.Settled).ToList();
-        var parts = new ChangeParts(long.MaxValue);
+        var parts = new ChangeChunks(long.MaxValue);
         using (var rows = _store.Read())
         {
             foreach (var row in rows.Range(SystemTables.Versions, SharedRows.KeysOf(Shared), Revision))
@@ -225,7 +225,7 @@ internal sealed class ModelSite : IDisposable
 
     public void Do(params Operation[] operations)
     {
-        var transaction = EntryCodec.EncodeTransactionOf(EntryFormats.OfSharedExpiry, Transaction.Of(operations));
+        var transaction = EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfSharedExpiry, Transaction.Of(operations));
         _log.Add(EntryOf(_clock(), transaction));
         Assert.IsType<Outcome.Transacted>(Assert.Single(_store.Apply(_store.Applied.Index + 1, 1, _log[^1])));
     }

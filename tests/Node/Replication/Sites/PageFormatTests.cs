@@ -68,7 +68,7 @@ public sealed class PageFormatTests
         var written = (await eu.SendAsync("PUT", "/v1/tables/t/rows/a", """{"n":2}""")).Revision;
 
         using var rows = eu.Store.Read();
-        var changes = new SharedChanges(
+        var changes = new SitePageBuilder(
             rows, eu.Services.Definitions, OwnSite.Read(rows)!, SiteRow.Read(rows, "us")!, 1, TimeProvider.System);
         Assert.Equal(format, changes.Follow(written).Format);
     }
@@ -76,5 +76,5 @@ public sealed class PageFormatTests
     [Fact]
     public void Page_newer_than_the_site_takes_stops_the_link() => Assert.Equal(
         LinkReason.Version,
-        Assert.Throws<LinkFault>(() => SitePage.Read(new byte[] { 2, 0, 0, 0, 0 }, PageFormats.First)).Reason);
+        Assert.Throws<LinkException>(() => SitePage.Read(new byte[] { 2, 0, 0, 0, 0 }, PageFormats.First)).Reason);
 }

@@ -196,7 +196,7 @@ public sealed class SharedExpiryTests
             // The cluster's clock counts. This machine's says 1970.
             var (machine, member) = (new ManualTime(), TestNode.Members(1)[0]);
             var leader = new TestConsensus(member, [member], site.Store, machine) { Clock = time };
-            await using var keeper = new LeaseKeeper(leader, site.Store, machine);
+            await using var keeper = new LeaseService(leader, site.Store, machine);
             leader.Lead();
             keeper.Start();
             await UntilAsync(() => Task.FromResult(keeper.Peek(lease) == TimeSpan.FromSeconds(secondsLeft)));
@@ -220,10 +220,10 @@ public sealed class SharedExpiryTests
         await using var us = await StartAsync("us");
         var (time, member) = (new ManualTime(), TestNode.Members(1)[0]);
         var replaying = new TestConsensus(member, [member], eu.Store, time) { IsCutOff = true, Clock = time };
-        await using var keeper = new LeaseKeeper(replaying, eu.Store, time);
+        await using var keeper = new LeaseService(replaying, eu.Store, time);
         keeper.Start();
         replaying.Lead();
-        await UntilAsync(() => Task.FromResult(keeper.CountsIn != 0));
+        await UntilAsync(() => Task.FromResult(keeper.LoadedTerm != 0));
 
         await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
         await eu.SetAsync("k?ttl=1h", "{}");
@@ -246,7 +246,7 @@ public sealed class SharedExpiryTests
         await UntilAsync(async () =>
             (await eu.SendAsync("POST", "/v1/txn", $$"""{"then":[{{string.Join(',', puts)}}]}""")).Status == 200);
         await us.SeesAsync("c", "{}");
-        us.Services.MemoryForWrites.Most = RemovalMemory.OfLeasedRow(1);
+        us.Services.WriteMemoryLimits.MaxKeyBytes = RemovalMemory.OfLeasedRow(1);
 
         await ExpireAsync(us, "a");
 

@@ -208,7 +208,7 @@ public sealed class SharedKeepAliveTests
         var renewal = SharedLeases.RenewalOf(eu.Store, eu.Services.Definitions, LeaseOf(eu).Id);
         using var rows = eu.Store.Read();
         var cost = new EntryCost(rows, long.MaxValue);
-        cost.Add(EntryReader.ReadAlone(renewal));
+        cost.Add(EntryReader.ReadStandalone(renewal));
 
         Assert.Equal(times, cost.Bytes / Length);
     }
@@ -228,7 +228,7 @@ public sealed class SharedKeepAliveTests
         using var rows = eu.Store.Read();
         var cost = new EntryCost(rows, long.MaxValue);
 
-        cost.Add(EntryReader.ReadAlone(EntryCodec.EncodeTransaction(clearing)));
+        cost.Add(EntryReader.ReadStandalone(EntryCodec.EncodeTransaction(clearing)));
 
         Assert.Equal(times, cost.Bytes / Length);
     }

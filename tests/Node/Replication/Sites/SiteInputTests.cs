@@ -97,22 +97,22 @@ public sealed class SiteInputTests
         await using var node = await TestNode.LeaderAsync();
         using var rows = node.Store.Read();
         var table = new RaftCluster.Node.Core.Tables.Table("t", TableDefinition.Free, 1, 1, 1);
-        SharedRecord Check(SiteChange change) => HeardChanges.Check(change, table, now: 0, rows);
+        SharedRecord Check(SiteChange change) => IncomingChanges.Check(change, table, now: 0, rows);
         Assert.Single(Check(Tell("1", "{}", 60_000_000)).Versions.Versions);
-        Assert.Equal(LinkReason.Clock, Assert.Throws<LinkFault>(() => Check(Tell("1", "{}", 61_000_000))).Reason);
-        Assert.Throws<LinkFault>(() => Check(Tell("", "{}")));
-        Assert.Throws<LinkFault>(() => Check(Tell("1", "{}") with { Kind = SiteChangeKind.Forget }));
+        Assert.Equal(LinkReason.Clock, Assert.Throws<LinkException>(() => Check(Tell("1", "{}", 61_000_000))).Reason);
+        Assert.Throws<LinkException>(() => Check(Tell("", "{}")));
+        Assert.Throws<LinkException>(() => Check(Tell("1", "{}") with { Kind = SiteChangeKind.Forget }));
         Assert.ThrowsAny<JsonException>(() => Check(Tell("1", "{")));
         var unread = Tell("1", "{}") with { Record = new byte[] { 9, 9, 9 } };
-        Assert.Equal(LinkReason.Malformed, Assert.Throws<LinkFault>(() => Check(unread)).Reason);
-        Assert.Equal(LinkReason.Malformed, Assert.Throws<LinkFault>(() => HeardChanges.ListOf(unread.Record)).Reason);
+        Assert.Equal(LinkReason.Malformed, Assert.Throws<LinkException>(() => Check(unread)).Reason);
+        Assert.Equal(LinkReason.Malformed, Assert.Throws<LinkException>(() => IncomingChanges.ListOf(unread.Record)).Reason);
         Assert.Equal(
-            LinkReason.Version, Assert.Throws<LinkFault>(() => SitePage.Read(new byte[] { 4, 0, 0, 0, 0 })).Reason);
-        Assert.Equal(LinkReason.Malformed, Assert.Throws<LinkFault>(() => SitePage.Read(new byte[] { 1, 9, 0, 0, 0 })).Reason);
+            LinkReason.Version, Assert.Throws<LinkException>(() => SitePage.Read(new byte[] { 4, 0, 0, 0, 0 })).Reason);
+        Assert.Equal(LinkReason.Malformed, Assert.Throws<LinkException>(() => SitePage.Read(new byte[] { 1, 9, 0, 0, 0 })).Reason);
     }
 
     private static SiteChange Tell(string key, string value, long time = 5) => new(
         SiteChangeKind.Row,
         "t",
-        new SharedRecord(Encoding.UTF8.GetBytes(key), RowVersions.Of(Seen.Nothing, [new RowVersion(Stamp.At(time, 1), IsDelete: false, Encoding.UTF8.GetBytes(value))])).ToArray());
+        new SharedRecord(Encoding.UTF8.GetBytes(key), RowVersions.Of(VersionVector.Empty, [new RowVersion(Stamp.At(time, 1), IsDelete: false, Encoding.UTF8.GetBytes(value))])).ToArray());
 }

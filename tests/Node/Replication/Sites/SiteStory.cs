@@ -133,7 +133,7 @@ internal sealed class SiteStory : IDisposable
         foreach (var key in Traces ? Keys : [])
         {
             var row = Sites[site].Row(key);
-            var seen = row.Newest is null ? Seen.Nothing : row.Seen;
+            var seen = row.Newest is null ? VersionVector.Empty : row.Seen;
             var shown = $"[{Show(row.Versions)}] ({seen}) lost [{Show(Sites[site].Lost(key))}]";
             if (shown != _shown.GetValueOrDefault((site, key), "[] () lost []"))
             {

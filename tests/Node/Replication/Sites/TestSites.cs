@@ -13,7 +13,7 @@ internal static class TestSites
 {
     public const string Table = "/v1/tables/t";
 
-    private static long _time = SharedChanges.Now(TimeProvider.System);
+    private static long _time = SitePageBuilder.Now(TimeProvider.System);
 
     /// <summary>Starts a site. One counter gives the entries of all sites their times, so the later write wins.</summary>
     public static async Task<TestNode> StartAsync(string name, Func<NodeOptions, NodeOptions>? change = null)

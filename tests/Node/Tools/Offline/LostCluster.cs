@@ -33,7 +33,7 @@ internal static class LostCluster
                     Node = node,
                     Http = "http://127.0.0.1:8001",
                     Peer = "127.0.0.1:7001",
-                    Members = [.. Members.Select(Addresses.Show)],
+                    Members = [.. Members.Select(Addresses.Format)],
                 },
                 StatedOptions.All));
             await using var storage = await NodeStorage.OpenAsync(data, Members, segmentBytes: 1 << 16);

@@ -56,7 +56,7 @@ public sealed class RestoredIdTests : IDisposable
     {
         var data = _folder.Sub("data");
         await LostCluster.MakeAsync(data, "n1", term: 3, entries: 2);
-        var members = ClusterConfiguration.Initial(LostCluster.Members).Under(stateVersion);
+        var members = ClusterConfiguration.Initial(LostCluster.Members).WithStateVersion(stateVersion);
         ConfigurationStore.Replace(LocalDisk.Instance, data, new ConfigurationAt(0, 0, members));
 
         var said = await RunAsync(RecoverCommand.RunAsync, "--data", data, "--i-accept-data-loss");

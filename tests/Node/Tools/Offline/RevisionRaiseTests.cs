@@ -69,7 +69,7 @@ public sealed class RevisionRaiseTests : IDisposable
         {
             // As after a kill: the log has the note, and the rows don't.
             await using var lost = await NodeStorage.OpenAsync(Data, LostCluster.Members);
-            var note = EntryCodec.ComposeEntry(RequestId.None, 1, EntryCodec.EncodeTransaction(Notes.NoteEtcdClients));
+            var note = EntryCodec.ComposeEntry(RequestId.None, 1, EntryCodec.EncodeTransaction(Notes.RecordEtcdClients));
             Assert.True(await lost.Log.SyncAsync(lost.Log.Append(3, LogEntryKind.Command, note)));
         }
 

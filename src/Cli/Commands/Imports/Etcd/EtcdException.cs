@@ -9,28 +9,28 @@ internal sealed class EtcdException(int exitCode, string code, string message, s
     internal Failure Failure => new(exitCode, code, Message, hint);
 
     /// <summary>Converts a server's gRPC error.</summary>
-    /// <param name="who">The server.</param>
+    /// <param name="server">The server.</param>
     /// <param name="failed">The response.</param>
-    internal static EtcdException Of(string who, RpcException failed)
+    internal static EtcdException Of(string server, RpcException failed)
     {
-        if (IsDistrust(failed))
+        if (IsUntrusted(failed))
         {
             return new(
-                ExitCodes.Unavailable, "distrusted", $"{who} shows a certificate that is not trusted: {failed.Status.Detail}", "ETCDCTL_CACERT names the file of the CA that signed it.", failed);
+                ExitCodes.Unavailable, "distrusted", $"{server} shows a certificate that is not trusted: {failed.Status.Detail}", "ETCDCTL_CACERT names the file of the CA that signed it.", failed);
         }
 
         var said = failed.Status.Detail is { Length: > 0 } detail ? detail : failed.StatusCode.ToString();
         return failed.StatusCode switch
         {
             StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Internal => new(
-                ExitCodes.Unavailable, "unavailable", $"{who} does not respond: {said}", "Run the command again to resume.", failed),
-            StatusCode.Unauthenticated or StatusCode.PermissionDenied => new(ExitCodes.Refused, "forbidden", $"{who} rejects the request: {said}", cause: failed),
-            _ => new(ExitCodes.Refused, "refused", $"{who} rejects the request: {said}", cause: failed),
+                ExitCodes.Unavailable, "unavailable", $"{server} does not respond: {said}", "Run the command again to resume.", failed),
+            StatusCode.Unauthenticated or StatusCode.PermissionDenied => new(ExitCodes.Rejected, "forbidden", $"{server} rejects the request: {said}", cause: failed),
+            _ => new(ExitCodes.Rejected, "refused", $"{server} rejects the request: {said}", cause: failed),
         };
     }
 
     /// <summary>Whether the server's certificate is not trusted, so that a retry can't help.</summary>
-    internal static bool IsDistrust(RpcException failed)
+    internal static bool IsUntrusted(RpcException failed)
     {
         for (var cause = failed.Status.DebugException; cause is not null; cause = cause.InnerException)
         {
@@ -45,4 +45,4 @@ internal sealed class EtcdException(int exitCode, string code, string message, s
 }
 
 /// <summary>The import missed changes, so both clusters have to be compared again.</summary>
-internal sealed class MissedException(string why) : Exception(why);
+internal sealed class ResyncRequiredException(string why) : Exception(why);

@@ -16,13 +16,13 @@ internal sealed class EtcdImport
     /// The target's revision is raised to a multiple of this, one to two steps ahead of etcd's. So etcd can keep
     /// running for a long time, and rerunning the import raises nothing.
     /// </summary>
-    private const long Ahead = 1_000_000;
+    private const long RevisionStep = 1_000_000;
 
     /// <summary>After this many row count mismatches, another client must be writing to the target.</summary>
-    private const int MostDifferences = 3;
+    private const int MaxDifferences = 3;
 
     private static readonly TimeSpan _period = TimeSpan.FromMilliseconds(200);
-    private static readonly TimeSpan _often = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _reportInterval = TimeSpan.FromSeconds(1);
 
     private readonly CommandContext _context;
     private readonly RaftClusterClient _client;
@@ -32,18 +32,18 @@ internal sealed class EtcdImport
     private readonly EtcdLeases _leases;
     private readonly EtcdUsers? _users;
     private readonly EtcdWriter _writer;
-    private readonly EtcdTransfer _copy;
+    private readonly EtcdTransfer _transfer;
     private readonly ProgressLine _progress;
-    private readonly HashSet<ByteString> _refused = [];
+    private readonly HashSet<ByteString> _rejected = [];
     private readonly TimeProvider _time;
     private readonly TimeSpan _timeLimit;
     private long _total;
     private long _raised;
     private int _differences;
-    private long _saidAt;
-    private long _saidRevision;
+    private long _reportedAt;
+    private long _reportedRevision;
     private bool _wasEqual;
-    private volatile bool _follows;
+    private volatile bool _isFollowing;
 
     internal EtcdImport(CommandContext context, RaftClusterClient client, EtcdNodes source, EtcdNodes target, EtcdPlan plan, TimeSpan timeLimit)
     {
@@ -55,8 +55,8 @@ _plan = plan;
 _timeLimit = timeLimit;
 _time = context.Terminal.Time;
         _leases = new EtcdLeases(source, target, _time);
-        _writer = new EtcdWriter(target, _leases, Refuse, context.Terminal.Error.WriteLine);
-        _copy = new EtcdTransfer(plan, source, target, _leases, _writer);
+        _writer = new EtcdWriter(target, _leases, Reject, context.Terminal.Error.WriteLine);
+        _transfer = new EtcdTransfer(plan, source, target, _leases, _writer);
         _progress = new ProgressLine(context.Terminal);
 
         // Roles name etcd's keys, so they fit only a copy of all of them.
@@ -72,7 +72,7 @@ _time = context.Terminal.Time;
         // During the initial copy, an interrupt aborts. Afterwards it means: finish once both are equal.
         await using var interruption = _context.Cancellation.Register(() =>
         {
-            if (!_follows)
+            if (!_isFollowing)
             {
                 stop.Cancel();
             }
@@ -81,8 +81,8 @@ _time = context.Terminal.Time;
         var keeps = Task.CompletedTask;
         try
         {
-            var there = await _copy.LookThereAsync(stop.Token);
-var here = await _copy.LookHereAsync(stop.Token);
+            var there = await _transfer.ReadSourceHeaderAsync(stop.Token);
+var here = await _transfer.ReadTargetHeaderAsync(stop.Token);
             if (there.ClusterId == here.ClusterId)
             {
                 throw new EtcdException(ExitCodes.Usage, "same-cluster", "--from-etcd names the cluster itself that it is to be copied to");
@@ -90,14 +90,14 @@ var here = await _copy.LookHereAsync(stop.Token);
 
             await RaiseAsync(there.Revision, stop.Token);
             await (_users?.CopyAsync(stop.Token) ?? Task.CompletedTask);
-            keeps = _leases.KeepAsync(keeping.Token);
+            keeps = _leases.RenewLoopAsync(keeping.Token);
             while (true)
             {
                 try
                 {
-                    return await PassAsync(stop.Token);
+                    return await RunPassAsync(stop.Token);
                 }
-                catch (MissedException missed)
+                catch (ResyncRequiredException missed)
                 {
                     _progress.End();
                     await _context.Terminal.Error.WriteLineAsync($"All rows are compared again: {missed.Message}.");
@@ -126,54 +126,54 @@ var here = await _copy.LookHereAsync(stop.Token);
     /// </summary>
     private async Task RaiseAsync(long revision, CancellationToken stop)
     {
-        _raised = ((revision / Ahead) + 2) * Ahead;
+        _raised = ((revision / RevisionStep) + 2) * RevisionStep;
         _ = await _client.RaiseRevisionAsync(_raised, stop);
     }
 
-    private async Task<int> PassAsync(CancellationToken stop)
+    private async Task<int> RunPassAsync(CancellationToken stop)
     {
-        var begun = _time.GetTimestamp();
+        var startedAt = _time.GetTimestamp();
 var lost = _leases.Lost;
-        var revision = (await _copy.LookThereAsync(stop)).Revision;
-        _copy.Begin(revision);
-        _refused.Clear();
-        _total = (await _copy.CountThereAsync(stop)).Count;
+        var revision = (await _transfer.ReadSourceHeaderAsync(stop)).Revision;
+        _transfer.StartAt(revision);
+        _rejected.Clear();
+        _total = (await _transfer.CountSourceAsync(stop)).Count;
         await using var watch = new EtcdWatch(_source, revision + 1, _timeLimit, _time, stop);
         await _leases.CopyAsync(stop);
-        await _copy.CompareAsync(ShowCopying, stop);
-        _follows = true;
-        return await FollowAsync(watch, begun, lost, stop);
+        await _transfer.CompareAsync(ShowCopying, stop);
+        _isFollowing = true;
+        return await FollowAsync(watch, startedAt, lost, stop);
     }
 
-    private async Task<int> FollowAsync(EtcdWatch watch, long begun, long lost, CancellationToken stop)
+    private async Task<int> FollowAsync(EtcdWatch watch, long startedAt, long lost, CancellationToken stop)
     {
-        var asked = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        await using var interruption = _context.Cancellation.Register(asked.SetResult);
+        var stopRequested = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        await using var interruption = _context.Cancellation.Register(stopRequested.SetResult);
         var isCounted = false;
-var askedAt = 0L;
+var stopRequestedAt = 0L;
 var leasesAt = 0L;
         while (true)
         {
-            var isLast = asked.Task.IsCompleted || _plan.EndsWhenEqual;
-            askedAt = askedAt == 0 && asked.Task.IsCompleted ? _time.GetTimestamp() : askedAt;
-            var revision = (await _copy.LookThereAsync(stop)).Revision;
-            if (isLast || leasesAt == 0 || _time.GetElapsedTime(leasesAt) >= _often)
+            var isLast = stopRequested.Task.IsCompleted || _plan.EndsWhenEqual;
+            stopRequestedAt = stopRequestedAt == 0 && stopRequested.Task.IsCompleted ? _time.GetTimestamp() : stopRequestedAt;
+            var revision = (await _transfer.ReadSourceHeaderAsync(stop)).Revision;
+            if (isLast || leasesAt == 0 || _time.GetElapsedTime(leasesAt) >= _reportInterval)
             {
                 await _leases.CopyAsync(stop);
                 leasesAt = _time.GetTimestamp();
             }
 
-            while (await _copy.ChangeAsync(watch, stop))
+            while (await _transfer.ReplayChangesAsync(watch, stop))
             {
             }
 
-            Check(begun, lost);
-            if (revision > _raised - (Ahead / 2))
+            ThrowIfOutOfSync(startedAt, lost);
+            if (revision > _raised - (RevisionStep / 2))
             {
                 await RaiseAsync(revision, stop);
             }
 
-            if (_copy.Reached >= revision && !_target.HasUnknown && (isCounted || await CompareCountsAsync(stop)))
+            if (_transfer.Reached >= revision && !_target.HasUnknown && (isCounted || await CompareCountsAsync(stop)))
             {
                 isCounted = true;
                 if (isLast)
@@ -182,49 +182,49 @@ var leasesAt = 0L;
                     await _leases.RenewAsync(everyOne: true, stop);
                 }
 
-                await SayEqualAsync(isLast);
+                await ReportEqualAsync(isLast);
                 if (isLast)
                 {
-                    return _refused.Count > 0 ? ExitCodes.Refused : ExitCodes.Ok;
+                    return _rejected.Count > 0 ? ExitCodes.Rejected : ExitCodes.Ok;
                 }
             }
-            else if (askedAt > 0 && _time.GetElapsedTime(askedAt) >= _timeLimit)
+            else if (stopRequestedAt > 0 && _time.GetElapsedTime(stopRequestedAt) >= _timeLimit)
             {
                 throw new EtcdException(
                     ExitCodes.Interrupted,
                     "not-equal",
-                    string.Create(CultureInfo.InvariantCulture, $"etcd is {revision - _copy.Reached} revisions ahead, so both are not equal"),
+                    string.Create(CultureInfo.InvariantCulture, $"etcd is {revision - _transfer.Reached} revisions ahead, so both are not equal"),
                     "Programs that still write to etcd must stop first. Run the command again to resume.");
             }
 
-            _progress.Show(_ => $"{(_copy.Reached >= revision ? "equal" : "behind"),-7} revision {revision:N0} of etcd, {_leases.Count:N0} leases");
+            _progress.Show(_ => $"{(_transfer.Reached >= revision ? "equal" : "behind"),-7} revision {revision:N0} of etcd, {_leases.Count:N0} leases");
             var pause = Task.Delay(_period, _time, stop);
-            _ = await Task.WhenAny(watch.Answers.WaitToReadAsync(stop).AsTask(), pause, askedAt > 0 ? pause : asked.Task);
-            if (watch.Answers.Completion.IsCompleted)
+            _ = await Task.WhenAny(watch.Responses.WaitToReadAsync(stop).AsTask(), pause, stopRequestedAt > 0 ? pause : stopRequested.Task);
+            if (watch.Responses.Completion.IsCompleted)
             {
-                await watch.Answers.Completion;
+                await watch.Responses.Completion;
             }
         }
     }
 
     /// <summary>Ends the pass if the target's rows may differ from what it wrote.</summary>
-    private void Check(long begun, long lost)
+    private void ThrowIfOutOfSync(long startedAt, long lost)
     {
         if (_leases.Lost != lost)
         {
-            throw new MissedException("a lease ended here that its client keeps alive in etcd");
+            throw new ResyncRequiredException("a lease ended here that its client keeps alive in etcd");
         }
 
-        if (_target.UnknownAt > begun && !_target.HasUnknown)
+        if (_target.UnknownAt > startedAt && !_target.HasUnknown)
         {
-            throw new MissedException("the outcome of a write was unknown for a while");
+            throw new ResyncRequiredException("the outcome of a write was unknown for a while");
         }
     }
 
     /// <returns>False when they can't be compared at this revision.</returns>
     private async Task<bool> CompareCountsAsync(CancellationToken stop)
     {
-        if (await _copy.CountAsync(_refused.Count, stop) is not var (there, here))
+        if (await _transfer.CountAsync(_rejected.Count, stop) is not var (there, here))
         {
             return false;
         }
@@ -235,23 +235,23 @@ var leasesAt = 0L;
         }
 
         var why = string.Create(CultureInfo.InvariantCulture, $"there are {here} rows here, and {there} in etcd");
-        throw ++_differences < MostDifferences
-            ? new MissedException(why)
-            : new EtcdException(ExitCodes.Refused, "others-write", $"{why}: is another client already writing here?");
+        throw ++_differences < MaxDifferences
+            ? new ResyncRequiredException(why)
+            : new EtcdException(ExitCodes.Rejected, "others-write", $"{why}: is another client already writing here?");
     }
 
-    private void Refuse(ByteString key, string why)
+    private void Reject(ByteString key, string why)
     {
-        if (!_plan.SkipsRefused)
+        if (!_plan.SkipsRejected)
         {
             throw new EtcdException(
-                ExitCodes.Refused,
+                ExitCodes.Rejected,
                 "refused",
                 $"the row '{RowText.Escaped(key.ToStringUtf8())}' can't be written: {why}",
                 "--skip-refused names such rows, and continues without them.");
         }
 
-        if (_refused.Add(key))
+        if (_rejected.Add(key))
         {
             _context.Terminal.Error.WriteLine($"The row '{RowText.Escaped(key.ToStringUtf8())}' is left out: {why}");
         }
@@ -260,23 +260,23 @@ var leasesAt = 0L;
     private void ShowCopying(long rows)
     {
         _progress.Show(seconds => $"{rows:N0} of {_total:N0} rows, {rows / seconds:N0}/s");
-        if (_context.Json && IsTime())
+        if (_context.Json && IsReportDue())
         {
-            Say(new EtcdLine("copying", null, rows, _leases.Count, _total));
+            WriteJson(new EtcdLine("copying", null, rows, _leases.Count, _total));
         }
     }
 
-    private async Task SayEqualAsync(bool isLast)
+    private async Task ReportEqualAsync(bool isLast)
     {
         var isFirst = !_wasEqual;
         _wasEqual = true;
         if (_context.Json)
         {
-            if (isLast || ((isFirst || _copy.Reached != _saidRevision) && IsTime()))
+            if (isLast || ((isFirst || _transfer.Reached != _reportedRevision) && IsReportDue()))
             {
-                _saidRevision = _copy.Reached;
-                Say(new EtcdLine("equal", _copy.Reached, null, _leases.Count, Refused: _refused.Count > 0
-                    ? _refused.Count
+                _reportedRevision = _transfer.Reached;
+                WriteJson(new EtcdLine("equal", _transfer.Reached, null, _leases.Count, Refused: _rejected.Count > 0
+                    ? _rejected.Count
                     : null, Ended: isLast ? true : null));
             }
 
@@ -289,28 +289,28 @@ var leasesAt = 0L;
         }
 
         _progress.End();
-        var others = _copy.Others > 0 ? $"; {_copy.Others} other rows stay" : "";
-        var refused = _refused.Count > 0 ? $"; {_refused.Count} rows were refused" : "";
+        var others = _transfer.Others > 0 ? $"; {_transfer.Others} other rows stay" : "";
+        var rejected = _rejected.Count > 0 ? $"; {_rejected.Count} rows were refused" : "";
         await _context.Terminal.Out.WriteLineAsync(string.Create(
-            CultureInfo.InvariantCulture, $"Equal at revision {_copy.Reached} of etcd, with {_leases.Count} leases{others}{refused}."));
+            CultureInfo.InvariantCulture, $"Equal at revision {_transfer.Reached} of etcd, with {_leases.Count} leases{others}{rejected}."));
         await _context.Terminal.Out.FlushAsync();
         await _context.Terminal.Error.WriteLineAsync(isLast
             ? "If no client writes to etcd any more, give its clients the new address now."
             : "Later changes are copied, too. To switch: stop the programs that write to etcd, press Ctrl-C here, and wait until this says 'Equal' again.");
     }
 
-    private bool IsTime()
+    private bool IsReportDue()
     {
-        if (_saidAt != 0 && _time.GetElapsedTime(_saidAt) < _often)
+        if (_reportedAt != 0 && _time.GetElapsedTime(_reportedAt) < _reportInterval)
         {
             return false;
         }
 
-        _saidAt = _time.GetTimestamp();
+        _reportedAt = _time.GetTimestamp();
         return true;
     }
 
-    private void Say(EtcdLine line)
+    private void WriteJson(EtcdLine line)
     {
         _context.Terminal.Out.WriteLine(JsonSerializer.Serialize(line, CliJson.Default.EtcdLine));
         _context.Terminal.Out.Flush();

@@ -13,35 +13,35 @@ namespace RaftCluster.Cli;
 /// <param name="time">The clock.</param>
 internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvider time)
 {
-    private const int AtOnce = 16;
+    private const int MaxConcurrency = 16;
 
     /// <summary>How often to check for leases to renew. The shortest last two seconds.</summary>
     private static readonly TimeSpan _period = TimeSpan.FromMilliseconds(250);
 
-    private readonly ConcurrentDictionary<long, Held> _held = new();
+    private readonly ConcurrentDictionary<long, Held> _mirrored = new();
     private long _lost;
 
     /// <summary>The number of mirrored leases.</summary>
-    internal int Count => _held.Count;
+    internal int Count => _mirrored.Count;
 
     /// <summary>The number of leases that expired in the target, with their rows, while still alive in etcd.</summary>
     internal long Lost => Volatile.Read(ref _lost);
 
     /// <summary>Whether a lease is mirrored.</summary>
-    internal bool Has(long id) => _held.ContainsKey(id);
+    internal bool Has(long id) => _mirrored.ContainsKey(id);
 
     /// <summary>Grants and revokes leases in the target to match etcd.</summary>
     internal async Task CopyAsync(CancellationToken stop)
     {
-        var there = await source.AskAsync((invoker, options) => new Lease.LeaseClient(invoker).LeaseLeasesAsync(new LeaseLeasesRequest(), options), stop);
+        var there = await source.CallAsync((invoker, options) => new Lease.LeaseClient(invoker).LeaseLeasesAsync(new LeaseLeasesRequest(), options), stop);
         var ids = there.Leases.Select(static lease => lease.ID).ToHashSet();
-        await MakeAsync(ids, stop);
-        await ForEachAsync(_held.Keys.Where(id => !ids.Contains(id)), async (id, token) =>
+        await GrantMissingAsync(ids, stop);
+        await ForEachAsync(_mirrored.Keys.Where(id => !ids.Contains(id)), async (id, token) =>
         {
-            _ = _held.TryRemove(id, out _);
+            _ = _mirrored.TryRemove(id, out _);
             try
             {
-                _ = await target.AskAsync((invoker, options) => new Lease.LeaseClient(invoker).LeaseRevokeAsync(new LeaseRevokeRequest { ID = id }, options), token);
+                _ = await target.CallAsync((invoker, options) => new Lease.LeaseClient(invoker).LeaseRevokeAsync(new LeaseRevokeRequest { ID = id }, options), token);
             }
             catch (RpcException gone) when (gone.StatusCode == StatusCode.NotFound)
             {
@@ -51,9 +51,9 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
     }
 
     /// <summary>Grants those of the given leases that exist in etcd but not yet in the target.</summary>
-    internal Task MakeAsync(IEnumerable<long> ids, CancellationToken stop) => ForEachAsync(ids.Where(id => !Has(id)), async (id, token) =>
+    internal Task GrantMissingAsync(IEnumerable<long> ids, CancellationToken stop) => ForEachAsync(ids.Where(id => !Has(id)), async (id, token) =>
     {
-        var there = await source.AskAsync((invoker, options) => new Lease.LeaseClient(invoker).LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = id }, options), token);
+        var there = await source.CallAsync((invoker, options) => new Lease.LeaseClient(invoker).LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = id }, options), token);
         if (there.TTL < 0 || there.GrantedTTL <= 0)
         {
             return; // It has ended, and its rows go in a moment.
@@ -62,18 +62,18 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
         try
         {
             var request = new LeaseGrantRequest { ID = id, TTL = there.GrantedTTL };
-            _ = await target.AskAsync((invoker, options) => new Lease.LeaseClient(invoker).LeaseGrantAsync(request, options), token);
+            _ = await target.CallAsync((invoker, options) => new Lease.LeaseClient(invoker).LeaseGrantAsync(request, options), token);
         }
         catch (RpcException known) when (known.StatusCode == StatusCode.FailedPrecondition && known.Status.Detail.Contains("lease already exists", StringComparison.Ordinal))
         {
             // An earlier import created it, or this one did and lost the response.
         }
 
-        _held[id] = new Held(TimeSpan.FromSeconds(there.GrantedTTL), 0);
+        _mirrored[id] = new Held(TimeSpan.FromSeconds(there.GrantedTTL), 0);
     }, stop);
 
     /// <summary>Renews the leases until cancelled.</summary>
-    internal async Task KeepAsync(CancellationToken stop)
+    internal async Task RenewLoopAsync(CancellationToken stop)
     {
         while (!stop.IsCancellationRequested)
         {
@@ -84,7 +84,7 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
             catch (Exception failed) when (failed is RpcException or EtcdException or OperationCanceledException)
             {
                 // The next round is soon, and will notice any lease that expired meanwhile.
-                target.Leave();
+                target.MoveToNextNode();
             }
 
             await Task.Delay(_period, time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -96,7 +96,7 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
     /// <param name="stop">Cancels the call.</param>
     internal async Task RenewAsync(bool everyOne, CancellationToken stop)
     {
-        var due = _held.Where(lease => everyOne || lease.Value.IsDue(time)).Select(static lease => lease.Key).ToList();
+        var due = _mirrored.Where(lease => everyOne || lease.Value.IsDue(time)).Select(static lease => lease.Key).ToList();
         if (due.Count == 0)
         {
             return;
@@ -106,15 +106,15 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
         var sending = SendAsync(stream.RequestStream, due, stop);
         while (await stream.ResponseStream.MoveNext(stop))
         {
-            var answer = stream.ResponseStream.Current;
-            if (answer.TTL > 0)
+            var response = stream.ResponseStream.Current;
+            if (response.TTL > 0)
             {
-                if (_held.TryGetValue(answer.ID, out var held))
+                if (_mirrored.TryGetValue(response.ID, out var held))
                 {
-                    _ = _held.TryUpdate(answer.ID, held with { RenewedAt = time.GetTimestamp() }, held);
+                    _ = _mirrored.TryUpdate(response.ID, held with { RenewedAt = time.GetTimestamp() }, held);
                 }
             }
-            else if (_held.TryRemove(answer.ID, out _))
+            else if (_mirrored.TryRemove(response.ID, out _))
             {
                 _ = Interlocked.Increment(ref _lost);
             }
@@ -134,13 +134,13 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
     }
 
     private static Task ForEachAsync(IEnumerable<long> ids, Func<long, CancellationToken, ValueTask> body, CancellationToken stop) =>
-        Parallel.ForEachAsync(ids.ToList(), new ParallelOptions { MaxDegreeOfParallelism = AtOnce, CancellationToken = stop }, body);
+        Parallel.ForEachAsync(ids.ToList(), new ParallelOptions { MaxDegreeOfParallelism = MaxConcurrency, CancellationToken = stop }, body);
 
     /// <summary>A mirrored lease.</summary>
-    /// <param name="Term">How long it lasts without a keep-alive.</param>
+    /// <param name="Ttl">How long it lasts without a keep-alive.</param>
     /// <param name="RenewedAt">When it was renewed last; 0 for not yet.</param>
-    private readonly record struct Held(TimeSpan Term, long RenewedAt)
+    private readonly record struct Held(TimeSpan Ttl, long RenewedAt)
     {
-        internal bool IsDue(TimeProvider time) => RenewedAt == 0 || time.GetElapsedTime(RenewedAt) >= Term / 3;
+        internal bool IsDue(TimeProvider time) => RenewedAt == 0 || time.GetElapsedTime(RenewedAt) >= Ttl / 3;
     }
 }

@@ -18,10 +18,10 @@ internal sealed class EtcdNodes(string name, ImmutableArray<Uri> endpoints, Etcd
     /// <summary>
     /// The maximum response size. A single row always fits, because etcd by default accepts no request this large.
     /// </summary>
-    private const int LongestAnswer = 64 << 20;
+    private const int MaxResponseLength = 64 << 20;
 
     /// <summary>The deadline of one request. A write is applied within this time or not at all.</summary>
-    internal static readonly TimeSpan LongestRequest = TimeSpan.FromSeconds(10);
+    internal static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(10);
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
 
@@ -35,18 +35,18 @@ internal sealed class EtcdNodes(string name, ImmutableArray<Uri> endpoints, Etcd
     internal string Name => name;
 
     /// <summary>Whether a write with an unknown outcome may still be applied.</summary>
-    internal bool HasUnknown => Volatile.Read(ref _unknownAt) is > 0 and var at && terminal.Time.GetElapsedTime(at) < LongestRequest;
+    internal bool HasUnknown => Volatile.Read(ref _unknownAt) is > 0 and var at && terminal.Time.GetElapsedTime(at) < RequestTimeout;
 
     /// <summary>When a write's outcome was last unknown; 0 for never.</summary>
     internal long UnknownAt => Volatile.Read(ref _unknownAt);
 
     /// <summary>Makes a call, retrying until there is a response.</summary>
-    /// <param name="ask">Starts the call.</param>
+    /// <param name="start">Starts the call.</param>
     /// <param name="stop">Cancels the call.</param>
     /// <param name="isWrite">Whether the call is a write, so that an unknown outcome must be recorded.</param>
     /// <exception cref="RpcException">It was rejected.</exception>
     /// <exception cref="EtcdException">No node responded.</exception>
-    internal async Task<T> AskAsync<T>(Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> ask, CancellationToken stop, bool isWrite = false)
+    internal async Task<T> CallAsync<T>(Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> start, CancellationToken stop, bool isWrite = false)
     {
         var begun = terminal.Time.GetTimestamp();
         var hasLoggedIn = false;
@@ -55,10 +55,10 @@ internal sealed class EtcdNodes(string name, ImmutableArray<Uri> endpoints, Etcd
             var at = Volatile.Read(ref _at);
             try
             {
-                using var call = ask(Invoker(at), await OptionsAsync(LongestRequest, stop));
+                using var call = start(Invoker(at), await OptionsAsync(RequestTimeout, stop));
                 return await call.ResponseAsync;
             }
-            catch (RpcException failed) when (!stop.IsCancellationRequested && MayPass(failed))
+            catch (RpcException failed) when (!stop.IsCancellationRequested && IsTransient(failed))
             {
                 if (isWrite && failed.StatusCode is not StatusCode.ResourceExhausted)
                 {
@@ -70,36 +70,36 @@ internal sealed class EtcdNodes(string name, ImmutableArray<Uri> endpoints, Etcd
                     throw EtcdException.Of(name, failed);
                 }
 
-                Leave(at);
+                MoveToNextNode(at);
                 await Task.Delay(_pause, terminal.Time, stop);
             }
             catch (RpcException old) when (old.StatusCode == StatusCode.Unauthenticated && login.User is not null && !hasLoggedIn)
             {
                 // etcd does not recognize a token that has been idle for a while, or that another node issued.
                 hasLoggedIn = true;
-                Forget();
+                ResetLogin();
             }
             catch (RpcException cancelled) when (stop.IsCancellationRequested)
             {
                 throw new OperationCanceledException(cancelled.Message, cancelled, stop);
             }
-            catch (RpcException refused)
+            catch (RpcException rejected)
             {
-                refused.Data[nameof(Name)] = name;
+                rejected.Data[nameof(Name)] = name;
                 throw;
             }
         }
     }
 
     /// <summary>Returns the name of the cluster that rejected a call.</summary>
-    internal static string NameOf(RpcException refused) => refused.Data[nameof(Name)] as string ?? "a server";
+    internal static string NameOf(RpcException rejected) => rejected.Data[nameof(Name)] as string ?? "a server";
 
     /// <summary>Opens a stream.</summary>
     internal async Task<T> OpenAsync<T>(Func<CallInvoker, CallOptions, T> open, CancellationToken stop) =>
         open(Invoker(Volatile.Read(ref _at)), await OptionsAsync(null, stop));
 
     /// <summary>Whether a failure is transient, so that a retry may succeed.</summary>
-    internal static bool MayPass(RpcException failed) => !EtcdException.IsDistrust(failed) && failed.StatusCode switch
+    internal static bool IsTransient(RpcException failed) => !EtcdException.IsUntrusted(failed) && failed.StatusCode switch
     {
         StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Cancelled => true,
         StatusCode.ResourceExhausted => failed.Status.Detail.Contains("too many requests", StringComparison.Ordinal),
@@ -109,13 +109,13 @@ internal sealed class EtcdNodes(string name, ImmutableArray<Uri> endpoints, Etcd
     };
 
     /// <summary>Moves to the next node, unless another call has already done so.</summary>
-    internal void Leave(int at) => Interlocked.CompareExchange(ref _at, (at + 1) % endpoints.Length, at);
+    internal void MoveToNextNode(int at) => Interlocked.CompareExchange(ref _at, (at + 1) % endpoints.Length, at);
 
     /// <summary>Goes to the next node.</summary>
-    internal void Leave() => Leave(Volatile.Read(ref _at));
+    internal void MoveToNextNode() => MoveToNextNode(Volatile.Read(ref _at));
 
     /// <summary>Discards a login token that the server no longer accepts.</summary>
-    internal void Forget() => _token = login.Token;
+    internal void ResetLogin() => _token = login.Token;
 
     public void Dispose()
     {
@@ -130,7 +130,7 @@ internal sealed class EtcdNodes(string name, ImmutableArray<Uri> endpoints, Etcd
         if (login.User is { } user && _token is null)
         {
             var request = new AuthenticateRequest { Name = user, Password = login.Password };
-            var options = new CallOptions(deadline: DateTime.UtcNow + LongestRequest, cancellationToken: stop);
+            var options = new CallOptions(deadline: DateTime.UtcNow + RequestTimeout, cancellationToken: stop);
             _token = (await new Auth.AuthClient(Invoker(Volatile.Read(ref _at))).AuthenticateAsync(request, options)).Token;
         }
 
@@ -140,7 +140,7 @@ internal sealed class EtcdNodes(string name, ImmutableArray<Uri> endpoints, Etcd
             headers.Add("token", _token);
         }
 
-        return new CallOptions(headers, wait is { } most ? DateTime.UtcNow + most : null, stop);
+        return new CallOptions(headers, wait is { } max ? DateTime.UtcNow + max : null, stop);
     }
 
     private CallInvoker Invoker(int at)
@@ -151,7 +151,7 @@ internal sealed class EtcdNodes(string name, ImmutableArray<Uri> endpoints, Etcd
             {
                 HttpHandler = login.Handler(),
                 DisposeHttpClient = true,
-                MaxReceiveMessageSize = LongestAnswer,
+                MaxReceiveMessageSize = MaxResponseLength,
                 MaxSendMessageSize = null,
             })).CreateCallInvoker();
         }

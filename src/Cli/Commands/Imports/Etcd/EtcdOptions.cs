@@ -9,7 +9,7 @@ namespace RaftCluster.Cli;
 internal sealed class EtcdOptions
 {
     /// <summary>An election in etcd takes some seconds at worst.</summary>
-    private static readonly TimeSpan _usualPatience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan _defaultTimeout = TimeSpan.FromSeconds(30);
 
     internal Option<string?> From { get; } = new("--from-etcd")
     {
@@ -32,7 +32,7 @@ internal sealed class EtcdOptions
     /// <param name="result">The command line.</param>
     /// <param name="file">The file, which is the other source.</param>
     /// <param name="ofFiles">Options that are for files.</param>
-    internal string? FaultOf(CommandResult result, Argument<string?> file, ReadOnlySpan<Option> ofFiles)
+    internal string? Validate(CommandResult result, Argument<string?> file, ReadOnlySpan<Option> ofFiles)
     {
         var hasFile = result.GetResult(file) is { Tokens.Count: > 0 };
         if (result.GetResult(From) is not { Implicit: false } from)
@@ -79,7 +79,7 @@ return null;
     /// <summary>Runs the import.</summary>
     internal async Task<int> RunAsync(CommandContext context, RaftClusterClient client, GlobalOptions globals, EtcdPlan plan)
     {
-        var timeLimit = context.IsTimeoutStated ? context.Timeout : _usualPatience;
+        var timeLimit = context.IsTimeoutSpecified ? context.Timeout : _defaultTimeout;
         var own = globals.ClientOptions(context.Parsed, context.Terminal, context.Nodes);
         using var source = new EtcdNodes(
             "etcd", EndpointsOf(context.Parsed.GetRequiredValue(From)!)!.Value, EtcdLogin.OfEnvironment(context.Terminal), timeLimit, context.Terminal);

@@ -15,28 +15,28 @@ internal sealed class EtcdOrder(EtcdValues values, long upTo)
 
     /// <summary>Adds a row of etcd's.</summary>
     /// <param name="key">Its key here.</param>
-    /// <param name="there">The row in etcd.</param>
-    /// <param name="here">The row here; null when there is none.</param>
+    /// <param name="sourceRow">The row in etcd.</param>
+    /// <param name="targetRow">The row here; null when there is none.</param>
     /// <param name="isEqual">Whether both have the same value, lease and version.</param>
-    internal void Add(ByteString key, KeyValue there, KeyValue? here, bool isEqual)
+    internal void Add(ByteString key, KeyValue sourceRow, KeyValue? targetRow, bool isEqual)
     {
-        if (there.CreateRevision > upTo)
+        if (sourceRow.CreateRevision > upTo)
         {
             return;
         }
 
-        var row = new Row(key, values.Keep(there.Value), there.Lease);
-        if (there.Version <= 1)
+        var row = new Row(key, values.Store(sourceRow.Value), sourceRow.Lease);
+        if (sourceRow.Version <= 1)
         {
-            var isThere = isEqual && here!.CreateRevision == here.ModRevision;
-            _steps.Add(new Step(there.CreateRevision, 1, row, isThere ? here!.CreateRevision : 0));
+            var isThere = isEqual && targetRow!.CreateRevision == targetRow.ModRevision;
+            _steps.Add(new Step(sourceRow.CreateRevision, 1, row, isThere ? targetRow!.CreateRevision : 0));
             return;
         }
 
-        _steps.Add(new Step(there.CreateRevision, 1, row, here?.CreateRevision ?? 0));
-        if (there.ModRevision <= upTo)
+        _steps.Add(new Step(sourceRow.CreateRevision, 1, row, targetRow?.CreateRevision ?? 0));
+        if (sourceRow.ModRevision <= upTo)
         {
-            _steps.Add(new Step(there.ModRevision, there.Version, row, isEqual ? here!.ModRevision : 0));
+            _steps.Add(new Step(sourceRow.ModRevision, sourceRow.Version, row, isEqual ? targetRow!.ModRevision : 0));
         }
     }
 
@@ -45,38 +45,38 @@ internal sealed class EtcdOrder(EtcdValues values, long upTo)
     /// </summary>
     internal (IEnumerable<EtcdChange> Changes, int Count) Missing()
     {
-        _steps.Sort(static (one, other) => (one.There, one.Version).CompareTo((other.There, other.Version)));
+        _steps.Sort(static (one, other) => (one.SourceRevision, one.Version).CompareTo((other.SourceRevision, other.Version)));
         var first = _steps.Count;
 var before = 0L;
 var highest = 0L;
         for (int at = 0, begin = 0; at < _steps.Count; at++)
         {
-            if (_steps[at].There != _steps[begin].There)
+            if (_steps[at].SourceRevision != _steps[begin].SourceRevision)
             {
                 begin = at;
 before = highest;
             }
 
-            if (_steps[at].Here <= before)
+            if (_steps[at].TargetRevision <= before)
             {
                 first = begin;
                 break;
             }
 
-            highest = Math.Max(highest, _steps[at].Here);
+            highest = Math.Max(highest, _steps[at].TargetRevision);
         }
 
         var changes = _steps.Skip(first).Select(step =>
-            new EtcdChange(step.There, step.Row.Key, values.Read(step.Row.Value), step.Row.Lease, step.Version));
+            new EtcdChange(step.SourceRevision, step.Row.Key, values.Read(step.Row.Value), step.Row.Lease, step.Version));
         return (changes, _steps.Count - first);
     }
 
     private sealed record Row(ByteString Key, EtcdValues.Kept Value, long Lease);
 
     /// <summary>The creation of a row, or its last change.</summary>
-    /// <param name="There">Its revision in etcd.</param>
+    /// <param name="SourceRevision">Its revision in etcd.</param>
     /// <param name="Version">The row's version afterwards.</param>
     /// <param name="Row">The row.</param>
-    /// <param name="Here">Its revision here; 0 when it is missing.</param>
-    private readonly record struct Step(long There, long Version, Row Row, long Here);
+    /// <param name="TargetRevision">Its revision here; 0 when it is missing.</param>
+    private readonly record struct Step(long SourceRevision, long Version, Row Row, long TargetRevision);
 }

@@ -7,8 +7,8 @@ namespace RaftCluster.Cli;
 /// <summary>Reads a key range in pages, adapting the page size to the size of the rows.</summary>
 internal sealed class EtcdPages(EtcdNodes nodes)
 {
-    private const long MostRows = 5_000;
-    private const long WantedBytes = 2 << 20;
+    private const long MaxRows = 5_000;
+    private const long TargetBytes = 2 << 20;
 
     private long _limit = 500;
 
@@ -20,11 +20,11 @@ internal sealed class EtcdPages(EtcdNodes nodes)
             var request = new RangeRequest { Key = range.Start, RangeEnd = range.End, Limit = Volatile.Read(ref _limit) };
             try
             {
-                var page = await nodes.AskAsync((invoker, options) => new KV.KVClient(invoker).RangeAsync(request, options), stop);
+                var page = await nodes.CallAsync((invoker, options) => new KV.KVClient(invoker).RangeAsync(request, options), stop);
                 if (page.Kvs.Count > 0)
                 {
                     var each = (page.CalculateSize() / page.Kvs.Count) + 1;
-                    Volatile.Write(ref _limit, Math.Clamp(Math.Min(WantedBytes / each, 2 * request.Limit), 1, MostRows));
+                    Volatile.Write(ref _limit, Math.Clamp(Math.Min(TargetBytes / each, 2 * request.Limit), 1, MaxRows));
                 }
 
                 return page;
@@ -37,7 +37,7 @@ internal sealed class EtcdPages(EtcdNodes nodes)
     }
 
     /// <summary>Returns the part of a range after a page; null if nothing remains.</summary>
-    internal static EtcdRange? Behind(EtcdRange range, RangeResponse page) => page.More
+    internal static EtcdRange? Remaining(EtcdRange range, RangeResponse page) => page.More
         ? range with { Start = ByteString.CopyFrom([.. page.Kvs[^1].Key.Span, 0]) }
         : null;
 
@@ -45,15 +45,15 @@ internal sealed class EtcdPages(EtcdNodes nodes)
     /// <param name="range">The keys.</param>
     /// <param name="revision">The revision to count at; 0 for the current one.</param>
     /// <param name="stop">Cancels the call.</param>
-    internal Task<RangeResponse> CountAsync(EtcdRange range, long revision, CancellationToken stop) => nodes.AskAsync(
+    internal Task<RangeResponse> CountAsync(EtcdRange range, long revision, CancellationToken stop) => nodes.CallAsync(
         (invoker, options) => new KV.KVClient(invoker).RangeAsync(
             new RangeRequest { Key = range.Start, RangeEnd = range.End, Revision = revision, CountOnly = true }, options),
         stop);
 
     /// <summary>The cluster's newest revision, as a majority confirms it.</summary>
-    internal async Task<ResponseHeader> LookAsync(EtcdRange range, CancellationToken stop)
+    internal async Task<ResponseHeader> ReadHeaderAsync(EtcdRange range, CancellationToken stop)
     {
         var request = new RangeRequest { Key = range.Start, CountOnly = true };
-        return (await nodes.AskAsync((invoker, options) => new KV.KVClient(invoker).RangeAsync(request, options), stop)).Header;
+        return (await nodes.CallAsync((invoker, options) => new KV.KVClient(invoker).RangeAsync(request, options), stop)).Header;
     }
 }

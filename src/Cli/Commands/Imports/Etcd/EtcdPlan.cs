@@ -16,9 +16,9 @@ internal enum OtherRows
 /// <param name="Prefix">Only keys with this prefix are imported.</param>
 /// <param name="To">The prefix that replaces it in the target; null keeps it.</param>
 /// <param name="Others">What to do with target rows that etcd does not have; null makes them an error.</param>
-/// <param name="SkipsRefused">Whether rows that can't be written are named and left out.</param>
+/// <param name="SkipsRejected">Whether rows that can't be written are named and left out.</param>
 /// <param name="EndsWhenEqual">Whether it ends as soon as both are equal.</param>
-internal sealed record EtcdPlan(string Prefix, string? To, OtherRows? Others, bool SkipsRefused, bool EndsWhenEqual)
+internal sealed record EtcdPlan(string Prefix, string? To, OtherRows? Others, bool SkipsRejected, bool EndsWhenEqual)
 {
     private readonly int _prefixLength = System.Text.Encoding.UTF8.GetByteCount(Prefix);
 
@@ -33,7 +33,7 @@ internal sealed record EtcdPlan(string Prefix, string? To, OtherRows? Others, bo
 
     /// <summary>Maps a part of the source range to its range in the target.</summary>
     /// <param name="part">The part.</param>
-    /// <param name="behind">The rest of the source range after the part; null if there is none.</param>
-    internal EtcdRange TargetOf(EtcdRange part, EtcdRange? behind) => new(
-        part.Start == Source.Start ? Target.Start : KeyOf(part.Start), behind is { } rest ? KeyOf(rest.Start) : Target.End);
+    /// <param name="remaining">The rest of the source range after the part; null if there is none.</param>
+    internal EtcdRange TargetOf(EtcdRange part, EtcdRange? remaining) => new(
+        part.Start == Source.Start ? Target.Start : KeyOf(part.Start), remaining is { } rest ? KeyOf(rest.Start) : Target.End);
 }

@@ -12,11 +12,11 @@ namespace RaftCluster.Cli;
 internal sealed class EtcdTransfer(
     EtcdPlan plan, EtcdNodes source, EtcdNodes target, EtcdLeases leases, EtcdWriter writer)
 {
-    private const int MostChanges = 10_000;
-    private const long MostBytes = 8 << 20;
+    private const int MaxChanges = 10_000;
+    private const long MaxBytes = 8 << 20;
 
-    private readonly EtcdPages _there = new(source);
-    private readonly EtcdPages _here = new(target);
+    private readonly EtcdPages _sourcePages = new(source);
+    private readonly EtcdPages _targetPages = new(target);
 
     /// <summary>
     /// Hashes of the keys that this import has copied. A later comparison deletes those that etcd no longer has.
@@ -30,39 +30,39 @@ internal sealed class EtcdTransfer(
     internal long Others { get; private set; }
 
     /// <summary>Compares all rows, and writes what is missing up to the revision at which the copy began.</summary>
-    /// <param name="shown">Receives the progress in rows. Reading counts as the first half of the work.</param>
+    /// <param name="reportProgress">Receives the progress in rows. Reading counts as the first half of the work.</param>
     /// <param name="stop">Cancels the call.</param>
-    internal async Task CompareAsync(Action<long> shown, CancellationToken stop)
+    internal async Task CompareAsync(Action<long> reportProgress, CancellationToken stop)
     {
         Others = 0;
         using var values = new EtcdValues();
         var order = new EtcdOrder(values, Reached);
-        var isEmpty = (await _here.CountAsync(plan.Target, 0, stop)).Count == 0;
+        var isEmpty = (await _targetPages.CountAsync(plan.Target, 0, stop)).Count == 0;
         var rows = 0L;
         for (var left = (EtcdRange?)plan.Source; left is { } part;)
         {
-            var page = await _there.ReadAsync(part, stop);
-            left = EtcdPages.Behind(part, page);
+            var page = await _sourcePages.ReadAsync(part, stop);
+            left = EtcdPages.Remaining(part, page);
             await ComparePageAsync(page, isEmpty ? null : plan.TargetOf(part, left), order, stop);
             rows += page.Kvs.Count;
-            shown(rows / 2);
+            reportProgress(rows / 2);
         }
 
         var (changes, count) = order.Missing();
         var written = 0L;
-        await writer.WriteAsync(changes, more => shown((rows + (rows * (written += more) / count)) / 2), stop);
+        await writer.WriteAsync(changes, more => reportProgress((rows + (rows * (written += more) / count)) / 2), stop);
     }
 
     /// <summary>Replays the changes that the watch has buffered.</summary>
     /// <returns>Whether the copy advanced.</returns>
-    internal async Task<bool> ChangeAsync(EtcdWatch watch, CancellationToken stop)
+    internal async Task<bool> ReplayChangesAsync(EtcdWatch watch, CancellationToken stop)
     {
         var changes = new List<EtcdChange>();
         var bytes = 0L;
 var reached = Reached;
-        while (changes.Count < MostChanges && bytes < MostBytes && watch.TryRead(out var answer))
+        while (changes.Count < MaxChanges && bytes < MaxBytes && watch.TryRead(out var response))
         {
-            foreach (var change in answer.Events.Where(change => plan.Source.Has(change.Kv.Key)))
+            foreach (var change in response.Events.Where(change => plan.Source.Has(change.Kv.Key)))
             {
                 var row = change.Kv;
 var key = plan.KeyOf(change.Kv.Key);
@@ -72,7 +72,7 @@ var key = plan.KeyOf(change.Kv.Key);
                 bytes += row.Value.Length;
             }
 
-            reached = answer.Events[^1].Kv.ModRevision - (answer.Fragment ? 1 : 0);
+            reached = response.Events[^1].Kv.ModRevision - (response.Fragment ? 1 : 0);
         }
 
         _copied.UnionWith(changes.Select(static change => HashOf(change.Key)));
@@ -83,20 +83,20 @@ var key = plan.KeyOf(change.Kv.Key);
     }
 
     /// <summary>Begins at a revision.</summary>
-    internal void Begin(long revision) => Reached = revision;
+    internal void StartAt(long revision) => Reached = revision;
 
     /// <summary>
     /// Counts the rows on both sides. Where the target's count would be meaningless, returns etcd's for both.
     /// </summary>
-    /// <param name="refused">How many rows could not be written.</param>
+    /// <param name="rejected">How many rows could not be written.</param>
     /// <param name="stop">Cancels the call.</param>
     /// <returns>Null when etcd has compacted the revision meanwhile.</returns>
-    internal async Task<(long There, long Here)?> CountAsync(long refused, CancellationToken stop)
+    internal async Task<(long There, long Here)?> CountAsync(long rejected, CancellationToken stop)
     {
         try
         {
-            var there = (await _there.CountAsync(plan.Source, Reached, stop)).Count;
-            return (there, plan.Others == OtherRows.Keep || refused > 0 ? there : (await _here.CountAsync(plan.Target, 0, stop)).Count);
+            var there = (await _sourcePages.CountAsync(plan.Source, Reached, stop)).Count;
+            return (there, plan.Others == OtherRows.Keep || rejected > 0 ? there : (await _targetPages.CountAsync(plan.Target, 0, stop)).Count);
         }
         catch (RpcException compacted) when (compacted.StatusCode == StatusCode.OutOfRange)
         {
@@ -105,13 +105,13 @@ var key = plan.KeyOf(change.Kv.Key);
     }
 
     /// <summary>How many rows there are to copy.</summary>
-    internal Task<RangeResponse> CountThereAsync(CancellationToken stop) => _there.CountAsync(plan.Source, 0, stop);
+    internal Task<RangeResponse> CountSourceAsync(CancellationToken stop) => _sourcePages.CountAsync(plan.Source, 0, stop);
 
     /// <summary>etcd's newest revision, and its cluster's id.</summary>
-    internal Task<ResponseHeader> LookThereAsync(CancellationToken stop) => _there.LookAsync(plan.Source, stop);
+    internal Task<ResponseHeader> ReadSourceHeaderAsync(CancellationToken stop) => _sourcePages.ReadHeaderAsync(plan.Source, stop);
 
     /// <summary>The target's newest revision, and its cluster's id.</summary>
-    internal Task<ResponseHeader> LookHereAsync(CancellationToken stop) => _here.LookAsync(plan.Target, stop);
+    internal Task<ResponseHeader> ReadTargetHeaderAsync(CancellationToken stop) => _targetPages.ReadHeaderAsync(plan.Target, stop);
 
     private static ulong HashOf(ByteString key) => BitConverter.ToUInt64(SHA256.HashData(key.Span));
 
@@ -122,10 +122,10 @@ var key = plan.KeyOf(change.Kv.Key);
     {
         var rows = page.Kvs.ToDictionary(row => plan.KeyOf(row.Key));
         _copied.UnionWith(rows.Keys.Select(HashOf));
-        await leases.MakeAsync(page.Kvs.Where(static row => row.Lease > 0).Select(static row => row.Lease).Distinct(), stop);
+        await leases.GrantMissingAsync(page.Kvs.Where(static row => row.Lease > 0).Select(static row => row.Lease).Distinct(), stop);
         for (var left = part; left is { } range;)
         {
-            var found = await _here.ReadAsync(range, stop);
+            var found = await _targetPages.ReadAsync(range, stop);
             var deletes = new List<EtcdChange>();
             foreach (var here in found.Kvs)
             {
@@ -133,19 +133,19 @@ var key = plan.KeyOf(change.Kv.Key);
                 {
                     order.Add(here.Key, there, here, IsEqual(there, here));
                 }
-                else if (IsToGo(here))
+                else if (ShouldDelete(here))
                 {
                     deletes.Add(EtcdChange.Delete(0, here.Key));
                 }
             }
 
             await writer.WriteAsync(deletes, written: null, stop);
-            left = EtcdPages.Behind(range, found);
+            left = EtcdPages.Remaining(range, found);
         }
 
         foreach (var (key, there) in rows)
         {
-            order.Add(key, there, here: null, isEqual: false);
+            order.Add(key, there, targetRow: null, isEqual: false);
         }
     }
 
@@ -157,7 +157,7 @@ var key = plan.KeyOf(change.Kv.Key);
     /// Whether to delete a row that etcd does not have. Unless this import copied it, it may come from an earlier
     /// import or from another client, so the user must decide.
     /// </summary>
-    private bool IsToGo(KeyValue row)
+    private bool ShouldDelete(KeyValue row)
     {
         if (_copied.Contains(HashOf(row.Key)))
         {
@@ -167,7 +167,7 @@ var key = plan.KeyOf(change.Kv.Key);
         if (plan.Others is null)
         {
             throw new EtcdException(
-                ExitCodes.Refused,
+                ExitCodes.Rejected,
                 "other-rows",
                 $"there is a row '{RowText.Escaped(row.Key.ToStringUtf8())}' here that etcd does not have",
                 "With '--others delete' such rows are deleted: an interrupted import leaves some. With '--others keep' they stay.");

@@ -9,35 +9,35 @@ namespace RaftCluster.Cli;
 /// </summary>
 /// <param name="source">etcd.</param>
 /// <param name="target">The cluster.</param>
-/// <param name="tell">Prints a message for the user.</param>
-internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<string> tell)
+/// <param name="report">Prints a message for the user.</param>
+internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<string> report)
 {
     private const string Root = "root";
 
     /// <summary>The target's roles whose permissions match etcd's.</summary>
     private readonly HashSet<string> _roles = [Root];
 
-    private readonly HashSet<string> _told = [];
+    private readonly HashSet<string> _reported = [];
 
     /// <summary>Copies what the target lacks. Rejections are reported, and the import continues.</summary>
     internal Task CopyAsync(CancellationToken stop) => TryAsync("Users and roles are", async () =>
     {
-        foreach (var role in (await AskAsync(
+        foreach (var role in (await CallAsync(
             source, (auth, options) => auth.RoleListAsync(new Nothing(), options), stop)).Items)
         {
             await TryAsync($"The role '{RowText.Escaped(role)}' is", () => CopyRoleAsync(role, stop));
         }
 
-        foreach (var user in (await AskAsync(
+        foreach (var user in (await CallAsync(
             source, (auth, options) => auth.UserListAsync(new Nothing(), options), stop)).Items)
         {
             await TryAsync($"The user '{RowText.Escaped(user)}' is", () => CopyUserAsync(user, stop));
         }
     });
 
-    private static Task<T> AskAsync<T>(
+    private static Task<T> CallAsync<T>(
         EtcdNodes nodes, Func<Auth.AuthClient, CallOptions, AsyncUnaryCall<T>> ask, CancellationToken stop) =>
-        nodes.AskAsync((invoker, options) => ask(new Auth.AuthClient(invoker), options), stop);
+        nodes.CallAsync((invoker, options) => ask(new Auth.AuthClient(invoker), options), stop);
 
     private async Task CopyRoleAsync(string role, CancellationToken stop)
     {
@@ -47,13 +47,13 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
         }
 
         var named = new Named { Name = role };
-        var there = await AskAsync(source, (auth, options) => auth.RoleGetAsync(named, options), stop);
+        var there = await CallAsync(source, (auth, options) => auth.RoleGetAsync(named, options), stop);
         _ = await AddAsync((auth, options) => auth.RoleAddAsync(named, options), stop);
-        var here = await AskAsync(target, (auth, options) => auth.RoleGetAsync(named, options), stop);
+        var here = await CallAsync(target, (auth, options) => auth.RoleGetAsync(named, options), stop);
         if (here.Items.Except(there.Items).Any())
         {
             _roles.Remove(role);
-            TellOnce(
+            ReportOnce(
                 $"The role '{RowText.Escaped(role)}' stays as it is: it has permissions here that it lacks in etcd.");
             return;
         }
@@ -61,7 +61,7 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
         foreach (var permission in there.Items.Except(here.Items))
         {
             var grant = new PermissionOfRole { Role = role, Permission = permission };
-            _ = await AskAsync(target, (auth, options) => auth.RoleGrantPermissionAsync(grant, options), stop);
+            _ = await CallAsync(target, (auth, options) => auth.RoleGrantPermissionAsync(grant, options), stop);
         }
 
         _roles.Add(role);
@@ -71,20 +71,20 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
     {
         var named = new Named { Name = user };
 var shown = RowText.Escaped(user);
-        var there = (await AskAsync(source, (auth, options) => auth.UserGetAsync(named, options), stop)).Items;
+        var there = (await CallAsync(source, (auth, options) => auth.UserGetAsync(named, options), stop)).Items;
         var made = new NewUser { Name = user, Options = new UserOptions { NoPassword = true } };
         if (await AddAsync((auth, options) => auth.UserAddAsync(made, options), stop))
         {
-            TellOnce(
+            ReportOnce(
                 $"The user '{shown}' is here without a password, which etcd does not reveal: 'etcdctl user passwd "
                 + $"{shown}' sets it.");
         }
 
         // Every token may monitor, and nodes call etcd's root admin.
-        var here = (await AskAsync(target, (auth, options) => auth.UserGetAsync(named, options), stop)).Items;
+        var here = (await CallAsync(target, (auth, options) => auth.UserGetAsync(named, options), stop)).Items;
         if (here.Except(there).Any(role => role != "monitor" && !(role == "admin" && there.Contains(Root))))
         {
-            TellOnce($"The user '{shown}' stays as it is: a token of that name has roles here that it lacks in etcd.");
+            ReportOnce($"The user '{shown}' stays as it is: a token of that name has roles here that it lacks in etcd.");
             return;
         }
 
@@ -93,12 +93,12 @@ var shown = RowText.Escaped(user);
         {
             if (!_roles.Contains(role))
             {
-                TellOnce($"The user '{shown}' does not get the role '{RowText.Escaped(role)}', which was not copied.");
+                ReportOnce($"The user '{shown}' does not get the role '{RowText.Escaped(role)}', which was not copied.");
                 continue;
             }
 
             var grant = new RoleOfUser { User = user, Role = role };
-            _ = await AskAsync(target, (auth, options) => auth.UserGrantRoleAsync(grant, options), stop);
+            _ = await CallAsync(target, (auth, options) => auth.UserGrantRoleAsync(grant, options), stop);
         }
     }
 
@@ -108,7 +108,7 @@ var shown = RowText.Escaped(user);
     {
         try
         {
-            _ = await AskAsync(target, add, stop);
+            _ = await CallAsync(target, add, stop);
             return true;
         }
         catch (RpcException known) when (known.Status.Detail.EndsWith("already exists", StringComparison.Ordinal))
@@ -123,17 +123,17 @@ var shown = RowText.Escaped(user);
         {
             await copy();
         }
-        catch (RpcException refused) when (!EtcdException.IsDistrust(refused))
+        catch (RpcException rejected) when (!EtcdException.IsUntrusted(rejected))
         {
-            TellOnce($"{subject} left out: {EtcdNodes.NameOf(refused)} says: {RowText.Escaped(refused.Status.Detail)}");
+            ReportOnce($"{subject} left out: {EtcdNodes.NameOf(rejected)} says: {RowText.Escaped(rejected.Status.Detail)}");
         }
     }
 
-    private void TellOnce(string line)
+    private void ReportOnce(string line)
     {
-        if (_told.Add(line))
+        if (_reported.Add(line))
         {
-            tell(line);
+            report(line);
         }
     }
 }

@@ -3,8 +3,8 @@ using Google.Protobuf;
 namespace RaftCluster.Cli;
 
 /// <summary>Buffers values until they are written: in memory up to a limit, and then in a temporary file.</summary>
-/// <param name="mostInMemory">How many bytes stay in memory.</param>
-internal sealed class EtcdValues(long mostInMemory = 64 << 20) : IDisposable
+/// <param name="maxInMemory">How many bytes stay in memory.</param>
+internal sealed class EtcdValues(long maxInMemory = 64 << 20) : IDisposable
 {
     private FileStream? _file;
     private long _inMemory;
@@ -12,9 +12,9 @@ internal sealed class EtcdValues(long mostInMemory = 64 << 20) : IDisposable
 
     /// <summary>Stores a value.</summary>
     /// <exception cref="IOException">The temporary folder has no free space.</exception>
-    internal Kept Keep(ByteString value)
+    internal Kept Store(ByteString value)
     {
-        if (_inMemory + value.Length <= mostInMemory)
+        if (_inMemory + value.Length <= maxInMemory)
         {
             _inMemory += value.Length;
             return new Kept(value, 0, value.Length);
@@ -27,15 +27,15 @@ internal sealed class EtcdValues(long mostInMemory = 64 << 20) : IDisposable
     }
 
     /// <summary>Reads a value again.</summary>
-    internal ByteString Read(Kept kept)
+    internal ByteString Read(Kept stored)
     {
-        if (kept.Value is { } value)
+        if (stored.Value is { } value)
         {
             return value;
         }
 
-        var bytes = new byte[kept.Length];
-        _file!.Position = kept.Offset;
+        var bytes = new byte[stored.Length];
+        _file!.Position = stored.Offset;
         _file.ReadExactly(bytes);
         return UnsafeByteOperations.UnsafeWrap(bytes);
     }

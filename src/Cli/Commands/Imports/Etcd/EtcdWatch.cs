@@ -15,7 +15,7 @@ internal sealed class EtcdWatch : IAsyncDisposable
     /// <summary>
     /// The maximum number of bytes to buffer while rows are copied. etcd retains the rest until it is compacted.
     /// </summary>
-    private const long MostAhead = 64 << 20;
+    private const long MaxBufferedBytes = 64 << 20;
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(100);
 
@@ -23,10 +23,10 @@ internal sealed class EtcdWatch : IAsyncDisposable
     private readonly TimeSpan _timeLimit;
     private readonly TimeProvider _time;
     private readonly CancellationTokenSource _stop;
-    private readonly Channel<WatchResponse> _answers = Channel.CreateUnbounded<WatchResponse>();
+    private readonly Channel<WatchResponse> _responses = Channel.CreateUnbounded<WatchResponse>();
     private readonly Task _reading;
     private long _next;
-    private long _ahead;
+    private long _bufferedBytes;
 
     internal EtcdWatch(EtcdNodes nodes, long from, TimeSpan timeLimit, TimeProvider time, CancellationToken stop)
     {
@@ -39,17 +39,17 @@ _time = time;
     }
 
     /// <summary>The buffered responses. The channel completes with the error that ended the watch.</summary>
-    internal ChannelReader<WatchResponse> Answers => _answers.Reader;
+    internal ChannelReader<WatchResponse> Responses => _responses.Reader;
 
     /// <summary>Takes the next buffered response, if there is one.</summary>
-    internal bool TryRead([NotNullWhen(true)] out WatchResponse? answer)
+    internal bool TryRead([NotNullWhen(true)] out WatchResponse? response)
     {
-        if (!_answers.Reader.TryRead(out answer))
+        if (!_responses.Reader.TryRead(out response))
         {
             return false;
         }
 
-        _ = Interlocked.Add(ref _ahead, -answer.CalculateSize());
+        _ = Interlocked.Add(ref _bufferedBytes, -response.CalculateSize());
         return true;
     }
 
@@ -76,47 +76,47 @@ _time = time;
                     stop);
                 while (await stream.ResponseStream.MoveNext(stop))
                 {
-                    var answer = stream.ResponseStream.Current;
+                    var response = stream.ResponseStream.Current;
                     brokenSince = null;
-                    if (answer.Canceled)
+                    if (response.Canceled)
                     {
-                        _answers.Writer.Complete(answer.CompactRevision > 0
-                            ? new MissedException($"etcd compacted its history up to revision {answer.CompactRevision} before it was read")
-                            : new EtcdException(ExitCodes.Refused, "refused", $"{_nodes.Name} ended the watch: {answer.CancelReason}"));
+                        _responses.Writer.Complete(response.CompactRevision > 0
+                            ? new ResyncRequiredException($"etcd compacted its history up to revision {response.CompactRevision} before it was read")
+                            : new EtcdException(ExitCodes.Rejected, "refused", $"{_nodes.Name} ended the watch: {response.CancelReason}"));
                         return;
                     }
 
-                    if (answer.Events is [.., var last])
+                    if (response.Events is [.., var last])
                     {
-                        while (Volatile.Read(ref _ahead) > MostAhead)
+                        while (Volatile.Read(ref _bufferedBytes) > MaxBufferedBytes)
                         {
                             await Task.Delay(_pause, _time, stop);
                         }
 
-                        _ = Interlocked.Add(ref _ahead, answer.CalculateSize());
-                        await _answers.Writer.WriteAsync(answer, stop);
+                        _ = Interlocked.Add(ref _bufferedBytes, response.CalculateSize());
+                        await _responses.Writer.WriteAsync(response, stop);
                         // A partly received revision is read again after a reconnect.
-                        _next = answer.Fragment ? last.Kv.ModRevision : last.Kv.ModRevision + 1;
+                        _next = response.Fragment ? last.Kv.ModRevision : last.Kv.ModRevision + 1;
                     }
                 }
             }
             catch (Exception ended) when (stop.IsCancellationRequested && ended is RpcException or OperationCanceledException)
             {
-                _answers.Writer.Complete(new OperationCanceledException(stop));
+                _responses.Writer.Complete(new OperationCanceledException(stop));
                 return;
             }
             catch (RpcException failed) when (failed.StatusCode == StatusCode.Unauthenticated)
             {
-                _nodes.Forget();
+                _nodes.ResetLogin();
             }
-            catch (RpcException failed) when (!EtcdNodes.MayPass(failed) || _time.GetElapsedTime(brokenSince ??= _time.GetTimestamp()) >= _timeLimit)
+            catch (RpcException failed) when (!EtcdNodes.IsTransient(failed) || _time.GetElapsedTime(brokenSince ??= _time.GetTimestamp()) >= _timeLimit)
             {
-                _answers.Writer.Complete(EtcdException.Of(_nodes.Name, failed));
+                _responses.Writer.Complete(EtcdException.Of(_nodes.Name, failed));
                 return;
             }
             catch (RpcException)
             {
-                _nodes.Leave();
+                _nodes.MoveToNextNode();
             }
 
             await Task.Delay(_pause, _time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

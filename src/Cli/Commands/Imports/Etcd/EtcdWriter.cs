@@ -9,14 +9,14 @@ namespace RaftCluster.Cli;
 /// </summary>
 /// <param name="target">The target cluster.</param>
 /// <param name="leases">The leases that the rows are on.</param>
-/// <param name="refused">Called with a row that can't be written, and the reason. It throws to end the import.</param>
+/// <param name="rejected">Called with a row that can't be written, and the reason. It throws to end the import.</param>
 /// <param name="warn">Prints a warning about what the copy will lack.</param>
 internal sealed class EtcdWriter(
-    EtcdNodes target, EtcdLeases leases, Action<ByteString, string> refused, Action<string> warn)
+    EtcdNodes target, EtcdLeases leases, Action<ByteString, string> rejected, Action<string> warn)
 {
-    private const int MostChanges = 1024;
-    private const int MostOfTransaction = 128;
-    private const int MostBytes = 1 << 20;
+    private const int MaxChanges = 1024;
+    private const int MaxOfTransaction = 128;
+    private const int MaxBytes = 1 << 20;
     private const int Tries = 5;
 
     /// <summary>False when the cluster has members of an earlier version, which can't set a row's version.</summary>
@@ -28,22 +28,22 @@ internal sealed class EtcdWriter(
     /// <param name="stop">Cancels the call.</param>
     internal async Task WriteAsync(IEnumerable<EtcdChange> changes, Action<int>? written, CancellationToken stop)
     {
-        foreach (var part in Parts(changes))
+        foreach (var part in Batches(changes))
         {
             await MakeLeasesAsync(part, stop);
-            await WritePartAsync(part, stop);
+            await WriteBatchAsync(part, stop);
             written?.Invoke(part.Count);
         }
     }
 
     /// <summary>Splits changes into requests. A revision is split only if it is too large for one request.</summary>
-    private static IEnumerable<List<EtcdChange>> Parts(IEnumerable<EtcdChange> changes)
+    private static IEnumerable<List<EtcdChange>> Batches(IEnumerable<EtcdChange> changes)
     {
         var part = new List<EtcdChange>();
 var bytes = 0;
         foreach (var change in changes)
         {
-            while (part.Count == MostChanges || (part.Count > 0 && bytes + LengthOf(change) > MostBytes))
+            while (part.Count == MaxChanges || (part.Count > 0 && bytes + LengthOf(change) > MaxBytes))
             {
                 var cut = part.FindIndex(earlier => earlier.Revision == change.Revision) is > 0 and var at
                     ? at
@@ -66,15 +66,15 @@ var bytes = 0;
     private static int LengthOf(EtcdChange change) => change.Key.Length + change.Value.Length + 48;
 
     /// <summary>Whether an error is specific to one row, so that the others can still be written.</summary>
-    private static bool IsOfRow(RpcException wrong) =>
+    private static bool IsRowError(RpcException wrong) =>
         wrong.StatusCode is StatusCode.InvalidArgument or StatusCode.FailedPrecondition
         || (wrong.StatusCode == StatusCode.ResourceExhausted
             && wrong.Status.Detail.Contains("larger than max", StringComparison.Ordinal));
 
     private Task MakeLeasesAsync(List<EtcdChange> part, CancellationToken stop) =>
-        leases.MakeAsync(part.Select(static change => change.Lease).Where(static lease => lease > 0).Distinct(), stop);
+        leases.GrantMissingAsync(part.Select(static change => change.Lease).Where(static lease => lease > 0).Distinct(), stop);
 
-    private async Task WritePartAsync(List<EtcdChange> part, CancellationToken stop)
+    private async Task WriteBatchAsync(List<EtcdChange> part, CancellationToken stop)
     {
         for (var tries = 1; part.Count > 0;)
         {
@@ -93,15 +93,15 @@ var bytes = 0;
                 await leases.RenewAsync(everyOne: true, stop);
                 await MakeLeasesAsync(part, stop);
             }
-            catch (RpcException wrong) when (IsOfRow(wrong) && part.Count > 1)
+            catch (RpcException wrong) when (IsRowError(wrong) && part.Count > 1)
             {
                 // One of the rows is invalid. Bisect to find it, and write the others.
-                await WritePartAsync(part[..(part.Count / 2)], stop);
+                await WriteBatchAsync(part[..(part.Count / 2)], stop);
                 part = part[(part.Count / 2)..];
             }
-            catch (RpcException wrong) when (IsOfRow(wrong))
+            catch (RpcException wrong) when (IsRowError(wrong))
             {
-                refused(part[0].Key, wrong.Status.Detail);
+                rejected(part[0].Key, wrong.Status.Detail);
                 return;
             }
             catch (RpcException failed)
@@ -123,17 +123,17 @@ var bytes = 0;
             Version = change.Version,
             BeginsRevision = at > 0 && part[at - 1].Revision != change.Revision,
         }));
-        var answer = await target.AskAsync(
+        var response = await target.CallAsync(
             (invoker, options) => new Migration.MigrationClient(invoker).ImportAsync(request, options), stop,
             isWrite: true);
-        return answer.Written;
+        return response.Written;
     }
 
     /// <summary>Writes the first revision of the changes with etcd's standard API.</summary>
     /// <returns>How many of the changes are written.</returns>
     private async Task<int> TransactAsync(List<EtcdChange> part, CancellationToken stop)
     {
-        var changes = part.TakeWhile(change => change.Revision == part[0].Revision).Take(MostOfTransaction).ToList();
+        var changes = part.TakeWhile(change => change.Revision == part[0].Revision).Take(MaxOfTransaction).ToList();
         var deletes = new TxnRequest();
 var puts = new TxnRequest();
         foreach (var change in changes)
@@ -154,7 +154,7 @@ var puts = new TxnRequest();
 
         foreach (var request in new[] { deletes, puts }.Where(static request => request.Success.Count > 0))
         {
-            _ = await target.AskAsync(
+            _ = await target.CallAsync(
                 (invoker, options) => new KV.KVClient(invoker).TxnAsync(request, options), stop, isWrite: true);
         }
 

@@ -17,9 +17,9 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
     /// <summary>
     /// The maximum number of bytes that definitions and generated values may add to an upload's entry.
     /// </summary>
-    private const int MostAdded = 2 << 20;
+    private const int MaxAddedBytes = 2 << 20;
 
-    private const int LongestDetail = 300;
+    private const int MaxDetailLength = 300;
 
     /// <summary>
     /// The quota of a token that is not an administrator's: the number of its devices, and the bytes of their stored
@@ -37,7 +37,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
         (JsonValueKind.True, JsonTokenType.True), (JsonValueKind.False, JsonTokenType.False),
     ];
 
-    private readonly Moment _moment = request.TakeMoment();
+    private readonly Moment _moment = request.CaptureMoment();
     private readonly OrderedDictionary<string, Table?> _found = new(StringComparer.Ordinal);
     private readonly OrderedDictionary<string, UploadTable> _tables = new(StringComparer.Ordinal);
     private long _added;
@@ -45,14 +45,14 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
     /// <summary>The transaction to propose.</summary>
     public Transaction Bind()
     {
-        var refused = ImmutableArray.CreateBuilder<UploadRefusal>();
+        var rejected = ImmutableArray.CreateBuilder<UploadRefusal>();
         var writes = ImmutableArray.CreateBuilder<UploadedWrite>(input.Writes.Length);
         foreach (var write in input.Writes)
         {
             var bound = new List<UploadRow>(write.Rows.Length);
             if (Bind(write, bound) is var (kind, detail))
             {
-                refused.Add(new UploadRefusal(writes.Count, bound.Count, kind, Shortened(detail), []));
+                rejected.Add(new UploadRefusal(writes.Count, bound.Count, kind, Shortened(detail), []));
                 bound.Clear();
             }
 
@@ -60,16 +60,16 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
         }
 
         var upload = new Operation.Upload(
-            SenderOf(), request.Node.Options.MaxValue, [.. _tables.Values], writes.MoveToImmutable(), [.. refused]);
+            SenderOf(), request.Node.Options.MaxValue, [.. _tables.Values], writes.MoveToImmutable(), [.. rejected]);
 
         // A missing table must still be missing: this node may be behind, and a rejection is stored permanently.
         var required = _found.Select(static table => new TableRequirement(table.Key, table.Value?.Revision ?? 0));
         return new Transaction([.. required], [], [upload], []);
     }
 
-    private static string Shortened(string detail) => detail.Length <= LongestDetail
+    private static string Shortened(string detail) => detail.Length <= MaxDetailLength
         ? detail
-        : string.Concat(detail.EnumerateRunes().Take(LongestDetail)) + "…";
+        : string.Concat(detail.EnumerateRunes().Take(MaxDetailLength)) + "…";
 
     private static string? CheckForm(StatedRow row) => row switch
     {
@@ -90,7 +90,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
         Dictionary<string, JsonElement>? before = null;
         foreach (var member in value.EnumerateObject())
         {
-            var at = definition.PlaceOf(member.Name);
+            var at = definition.IndexOf(member.Name);
             if (at >= 0 && RowInput.Check(definition.Columns[at], member.Value) is null)
             {
                 continue;
@@ -102,11 +102,11 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
                 : at < 0 && member.Value.ValueKind == JsonValueKind.Null;
             if (!isUnchanged)
             {
-                return at < 0 ? definition.Unknown(member.Name) : RowInput.Check(definition.Columns[at], member.Value);
+                return at < 0 ? definition.UnknownColumn(member.Name) : RowInput.Check(definition.Columns[at], member.Value);
             }
         }
 
-        return SharedLimits.CheckRow(definition, value, SharedLimits.MostItems);
+        return SharedLimits.CheckRow(definition, value, SharedLimits.MaxItems);
     }
 
     private static bool IsGenerated(Column column) => column.Default is ColumnDefault.Now or ColumnDefault.Uuid;
@@ -125,36 +125,36 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
         return sender with { Limit = new DeviceQuota(caller.Name, MaximumDevices, MaximumOutcomeBytes) };
     }
 
-    private (RefusalKind, string)? Bind(StatedWrite write, List<UploadRow> bound)
+    private (RejectionKind, string)? Bind(StatedWrite write, List<UploadRow> bound)
     {
         var named = write.Rows.Length > 1 ? new HashSet<(string, string)>() : null;
         foreach (var row in write.Rows)
         {
-            if (CheckForm(row) is { } wrong)
+            if (CheckForm(row) is { } error)
             {
-                return (RefusalKind.Malformed, wrong);
+                return (RejectionKind.Malformed, error);
             }
 
-            if (RequestAccess.OfKeys(request, TouchedKeys.Row(row.Table, row.Key, writes: true)) is { } forbidden)
+            if (RequestAccess.CheckKeys(request, TouchedKeys.Row(row.Table, row.Key, writes: true)) is { } forbidden)
             {
-                return (RefusalKind.Forbidden, forbidden.Detail);
+                return (RejectionKind.Forbidden, forbidden.Detail);
             }
 
             if (named?.Add((row.Table, Encoding.UTF8.GetString(row.Key))) == false)
             {
-                return (RefusalKind.Malformed, "the write names this row twice");
+                return (RejectionKind.Malformed, "the write names this row twice");
             }
 
-            if (Bind(row, bound) is { } refusal)
+            if (Bind(row, bound) is { } rejection)
             {
-                return refusal;
+                return rejection;
             }
         }
 
         return null;
     }
 
-    private (RefusalKind, string)? Bind(StatedRow row, List<UploadRow> bound)
+    private (RejectionKind, string)? Bind(StatedRow row, List<UploadRow> bound)
     {
         if (!_found.TryGetValue(row.Table, out var table))
         {
@@ -163,12 +163,12 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
 
         if (table?.Definition is not { } definition)
         {
-            return (RefusalKind.TableAbsent, TableChecks.Absent(row.Table).Detail);
+            return (RejectionKind.TableAbsent, TableChecks.Absent(row.Table).Detail);
         }
 
         if (definition.Leaderless is not null)
         {
-            return (RefusalKind.Malformed, $"{row.Table} has no leader, which uploads need");
+            return (RejectionKind.Malformed, $"{row.Table} has no leader, which uploads need");
         }
 
         byte[] generated = [];
@@ -176,7 +176,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
         {
             if (CheckColumns(definition, row.Base, value) is { } fault)
             {
-                return (RefusalKind.Malformed, Refusals.OfInput(fault.In("value")).Detail);
+                return (RejectionKind.Malformed, Rejections.OfInput(fault.In("value")).Detail);
             }
 
             generated = Generate(definition);
@@ -184,9 +184,9 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
 
         var isListed = _tables.ContainsKey(row.Table);
         var added = generated.Length + (isListed ? 0 : LengthOf(definition));
-        if (_added + added > MostAdded)
+        if (_added + added > MaxAddedBytes)
         {
-            return (RefusalKind.TooLarge, "the upload's definitions and defaults have more than 2 MiB");
+            return (RejectionKind.TooLarge, "the upload's definitions and defaults have more than 2 MiB");
         }
 
         _added += added;
@@ -208,7 +208,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
 
     private TableColumn ColumnOf(Column column)
     {
-        var kinds = _kinds.Where(kind => column.Type.Holds(kind.Token)).Sum(static kind => 1 << (int)kind.Kind);
+        var kinds = _kinds.Where(kind => column.Type.Accepts(kind.Token)).Sum(static kind => 1 << (int)kind.Kind);
         var byDefault = column.Default switch
         {
             ColumnDefault.Constant constant => constant.Json,

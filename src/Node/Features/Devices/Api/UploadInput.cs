@@ -22,10 +22,10 @@ internal sealed record StatedWrite(string Id, bool Wins, StatedRow[] Rows);
 internal sealed record UploadInput(UploadSender? Sender, StatedWrite[] Writes)
 {
     /// <summary>The maximum number of rows in all writes together, which also limits the number of writes.</summary>
-    public const int MostRows = 1000;
+    public const int MaxRows = 1000;
 
     /// <summary>The maximum length of a device's id and of a write's id, in characters.</summary>
-    public const int LongestId = 1024;
+    public const int MaxIdLength = 1024;
 
     /// <summary>Reads a body.</summary>
     /// <returns>The error; null if the body is well-formed.</returns>
@@ -33,7 +33,7 @@ internal sealed record UploadInput(UploadSender? Sender, StatedWrite[] Writes)
     {
         var reader = new ObjectReader(json);
         var device = ReadId(reader, "device");
-var number = reader.Whole("number", 0, long.MaxValue - 1);
+var number = reader.Integer("number", 0, long.MaxValue - 1);
         if (device is null != number is null)
         {
             reader.Fail(device is null ? "device" : "number", "is missing: device and number go together");
@@ -41,27 +41,27 @@ var number = reader.Whole("number", 0, long.MaxValue - 1);
 
         var writes = ReadList(reader, "writes", ReadWrite);
         reader.End();
-        if (writes.Sum(static write => write.Rows.Length) > MostRows)
+        if (writes.Sum(static write => write.Rows.Length) > MaxRows)
         {
-            reader.Fail(new Fault("writes", $"have more than {MostRows} rows together", FaultKind.TooLong));
+            reader.Fail(new Fault("writes", $"have more than {MaxRows} rows together", ValidationErrorKind.TooLong));
         }
 
         // Only a hash is stored: a reader of $devices must not learn an id, because the id alone identifies a device.
         var key = Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(device ?? "")));
-        var sender = number is { } stated
-            ? new UploadSender(Encoding.ASCII.GetBytes(key), stated, Hash128.Read(SHA256.HashData(body)))
+        var sender = number is { } uploadNumber
+            ? new UploadSender(Encoding.ASCII.GetBytes(key), uploadNumber, Hash128.Read(SHA256.HashData(body)))
             : null;
         input = new UploadInput(sender, writes);
         return reader.Fault;
     }
 
     private static StatedWrite ReadWrite(ObjectReader reader) => new(
-        Required(reader, "id", ReadId(reader, "id")) ?? "", reader.Switch("wins"), ReadList(reader, "rows", ReadRow));
+        Required(reader, "id", ReadId(reader, "id")) ?? "", reader.Flag("wins"), ReadList(reader, "rows", ReadRow));
 
     private static StatedRow ReadRow(ObjectReader reader) => new(
         Required(reader, "table", reader.Text("table")) ?? "",
         Required(reader, "key", reader.Utf8("key")) ?? [],
-        UnlessNull(reader.Take("base")),
+        UnlessNull(reader.Optional("base")),
         UnlessNull(reader.Required("value")));
 
     private static JsonElement? UnlessNull(JsonElement? json) => json?.ValueKind == JsonValueKind.Null ? null : json;
@@ -80,9 +80,9 @@ var number = reader.Whole("number", 0, long.MaxValue - 1);
     private static string? ReadId(ObjectReader reader, string name)
     {
         var id = reader.Text(name);
-        if (id is { Length: 0 or > LongestId })
+        if (id is { Length: 0 or > MaxIdLength })
         {
-            reader.Fail(name, $"has 1 to {LongestId} characters");
+            reader.Fail(name, $"has 1 to {MaxIdLength} characters");
         }
 
         return id;
@@ -97,9 +97,9 @@ var number = reader.Whole("number", 0, long.MaxValue - 1);
             return [];
         }
 
-        if (list.GetArrayLength() > MostRows)
+        if (list.GetArrayLength() > MaxRows)
         {
-            reader.Fail(new Fault(name, $"has more than {MostRows} items", FaultKind.TooLong));
+            reader.Fail(new Fault(name, $"has more than {MaxRows} items", ValidationErrorKind.TooLong));
             return [];
         }
 
@@ -111,7 +111,7 @@ var number = reader.Whole("number", 0, long.MaxValue - 1);
             item.End();
             if (item.Fault is { } fault)
             {
-                reader.Fail(fault.In(Places.Item(name, items.Count - 1)));
+                reader.Fail(fault.In(JsonPaths.Item(name, items.Count - 1)));
                 return [];
             }
         }

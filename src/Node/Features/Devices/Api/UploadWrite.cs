@@ -7,16 +7,16 @@ namespace RaftCluster.Node.Features.Devices;
 internal sealed class UploadWrite(UploadInput input) : Write
 {
     /// <summary>The code of a rejection.</summary>
-    public static ProblemCode CodeOf(RefusalKind kind) => kind switch
+    public static ProblemCode CodeOf(RejectionKind kind) => kind switch
     {
-        RefusalKind.Conflict => ProblemCode.Conflict,
-        RefusalKind.Malformed => ProblemCode.Malformed,
-        RefusalKind.Forbidden => ProblemCode.Forbidden,
-        RefusalKind.TableAbsent => ProblemCode.TableAbsent,
-        RefusalKind.TooLarge => ProblemCode.TooLarge,
-        RefusalKind.Fenced => ProblemCode.Fenced,
-        RefusalKind.NotHome => ProblemCode.NotHome,
-        RefusalKind.ConflictOpen => ProblemCode.ConflictOpen,
+        RejectionKind.Conflict => ProblemCode.Conflict,
+        RejectionKind.Malformed => ProblemCode.Malformed,
+        RejectionKind.Forbidden => ProblemCode.Forbidden,
+        RejectionKind.TableAbsent => ProblemCode.TableAbsent,
+        RejectionKind.TooLarge => ProblemCode.TooLarge,
+        RejectionKind.Fenced => ProblemCode.Fenced,
+        RejectionKind.NotHome => ProblemCode.NotHome,
+        RejectionKind.ConflictOpen => ProblemCode.ConflictOpen,
         _ => throw new InvariantException($"no code for {kind}"),
     };
 
@@ -47,8 +47,8 @@ internal sealed class UploadWrite(UploadInput input) : Write
 
         return uploaded.State switch
         {
-            UploadState.Applied => new Uploaded(outcome.Revision, input.Writes, uploaded.Refused),
-            UploadState.Replayed => new Uploaded(uploaded.FirstRevision, input.Writes, uploaded.Refused),
+            UploadState.Applied => new Uploaded(outcome.Revision, input.Writes, uploaded.Rejected),
+            UploadState.Replayed => new Uploaded(uploaded.FirstRevision, input.Writes, uploaded.Rejected),
             _ => new Result.Refused(OutOfStep(uploaded) with { Revision = outcome.Revision }),
         };
     }

@@ -9,12 +9,12 @@ internal static class ForgetDevice
     public const string Root = "/v1/devices/";
 
     /// <summary>Handles the request.</summary>
-    public static ValueTask AnswerAsync(Call call)
+    public static ValueTask RespondAsync(Call call)
     {
         var key = call.Target.Path[Root.Length..].ToLowerInvariant();
-        var problem = DeviceRemoval.Check(key) ?? call.Query.RefuseRest() ?? PostUpload.RefuseHeaders(call.Options);
+        var problem = DeviceRemoval.Check(key) ?? call.Query.RejectUnknown() ?? PostUpload.RejectHeaders(call.Options);
         return problem is null
             ? WritePath.RunAsync(call, new DeviceRemoval(key), body: default)
-            : call.RefuseAsync(problem);
+            : call.RejectAsync(problem);
     }
 }

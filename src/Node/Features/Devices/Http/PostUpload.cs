@@ -8,24 +8,24 @@ namespace RaftCluster.Node.Features.Devices;
 internal static class PostUpload
 {
     /// <summary>Handles the request.</summary>
-    public static async ValueTask AnswerAsync(Call call)
+    public static async ValueTask RespondAsync(Call call)
     {
-        if ((call.Query.RefuseRest() ?? RefuseHeaders(call.Options)) is { } wrong)
+        if ((call.Query.RejectUnknown() ?? RejectHeaders(call.Options)) is { } error)
         {
-            await call.RefuseAsync(wrong);
+            await call.RejectAsync(error);
             return;
         }
 
-        var (problem, request) = await JsonRequest.ReadAsync(call, RequestBody.Longest, JsonRequest.Types);
+        var (problem, request) = await JsonRequest.ReadAsync(call, RequestBody.MaxLength, JsonRequest.Types);
         using (request)
         {
             if (request is null)
             {
-                await call.RefuseAsync(problem!);
+                await call.RejectAsync(problem!);
             }
             else if (UploadInput.Read(request.Json, request.Body, out var input) is { } fault)
             {
-                await call.RefuseAsync(Refusals.OfInput(fault));
+                await call.RejectAsync(Rejections.OfInput(fault));
             }
             else
             {
@@ -35,31 +35,31 @@ internal static class PostUpload
     }
 
     /// <summary>Responds with the writes that were rejected.</summary>
-    public static ValueTask ShowAsync(Call call, Uploaded upload)
+    public static ValueTask WriteResponseAsync(Call call, Uploaded upload)
     {
         call.SetHeaders(StatusCodes.Status200OK, upload.Revision);
         return call.EndJsonAsync(json =>
         {
             json.WriteNumber("revision", upload.Revision);
             json.WriteStartArray("refused");
-            foreach (var refusal in upload.Refusals)
+            foreach (var rejection in upload.Rejections)
             {
-                var write = upload.Writes[refusal.Write];
+                var write = upload.Writes[rejection.Write];
                 json.WriteStartObject();
                 json.WriteString("id", write.Id);
-                json.WriteString("code", HttpCodes.Text(UploadWrite.CodeOf(refusal.Kind)).Code);
-                json.WriteString("table", write.Rows[refusal.Row].Table);
-                json.WriteString("key", write.Rows[refusal.Row].Key);
+                json.WriteString("code", HttpCodes.Text(UploadWrite.CodeOf(rejection.Kind)).Code);
+                json.WriteString("table", write.Rows[rejection.Row].Table);
+                json.WriteString("key", write.Rows[rejection.Row].Key);
                 json.WriteStartArray("columns");
-                foreach (var column in refusal.Columns)
+                foreach (var column in rejection.Columns)
                 {
                     json.WriteStringValue(column);
                 }
 
                 json.WriteEndArray();
-                if (refusal.Detail.Length > 0)
+                if (rejection.Detail.Length > 0)
                 {
-                    json.WriteString("detail", refusal.Detail);
+                    json.WriteString("detail", rejection.Detail);
                 }
 
                 json.WriteEndObject();
@@ -70,7 +70,7 @@ internal static class PostUpload
     }
 
     /// <summary>Rejects the headers that make no sense for devices.</summary>
-    public static Problem? RefuseHeaders(RequestOptions options)
+    public static Problem? RejectHeaders(RequestOptions options)
     {
         if (options.Condition is { } header)
         {

@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Features.Devices;
 /// <summary>Describes <c>/v1/uploads</c> and <c>/v1/devices</c>.</summary>
 internal static class UploadSpec
 {
-    private static readonly Schema _id = Text.Between(1, UploadInput.LongestId);
+    private static readonly Schema _id = Text.Between(1, UploadInput.MaxIdLength);
 
     private static readonly Schema _row = Named("UploadRow", ObjectOf(
         Required("table", Text),
@@ -26,13 +26,13 @@ internal static class UploadSpec
     private static readonly Schema _upload = Named("Upload", ObjectOf(
         Optional("device", _id, "A random id. Without it nothing is remembered, and all columns count as plain."),
         Optional("number", Amount, "1 for a device's first upload, and one more for each that was answered."),
-        Required("writes", ArrayOf(_write).AtMost(UploadInput.MostRows))));
+        Required("writes", ArrayOf(_write).AtMost(UploadInput.MaxRows))));
 
     private static readonly Schema _result = Named("UploadResult", ObjectOf(
         Required("revision", Long),
         Required("refused", ArrayOf(ObjectOf(
             Required("id", Text),
-            Required("code", WordsOf<RefusalKind>()),
+            Required("code", WordsOf<RejectionKind>()),
             Required("table", Text),
             Required("key", Text, "The write's first row that was refused."),
             Required("columns", ArrayOf(Text), "With conflict: the columns that somebody else has changed."),
@@ -43,7 +43,7 @@ internal static class UploadSpec
         Description =
             "Only columns that differ between base and value are written. Each write is applied whole or refused, "
             + "and blocks no other. A device's last upload is replayed when its bytes come again. "
-            + $"At most {UploadInput.MostRows:N0} rows and {ByteSize.Show(RequestBody.Longest)}.",
+            + $"At most {UploadInput.MaxRows:N0} rows and {ByteSize.Format(RequestBody.MaxLength)}.",
         Parameters = RequestHeaders.OfWrites,
         Body = Body.Json(_upload),
         Responses =

@@ -7,9 +7,9 @@ namespace RaftCluster.Node.Features.Devices;
 /// <summary>Counts the outcomes of the writes that devices uploaded while this node led.</summary>
 internal sealed class UploadCounts : ICollector
 {
-    private static readonly RefusalKind[] _kinds = Enum.GetValues<RefusalKind>();
+    private static readonly RejectionKind[] _kinds = Enum.GetValues<RejectionKind>();
 
-    private readonly long[] _refused = new long[(int)_kinds.Max() + 1];
+    private readonly long[] _rejected = new long[(int)_kinds.Max() + 1];
     private long _applied;
     private long _outOfStep;
 
@@ -22,22 +22,22 @@ internal sealed class UploadCounts : ICollector
             return;
         }
 
-        Interlocked.Add(ref _applied, writes - upload.Refused.Length);
-        foreach (var refusal in upload.Refused)
+        Interlocked.Add(ref _applied, writes - upload.Rejected.Length);
+        foreach (var rejection in upload.Rejected)
         {
-            Interlocked.Increment(ref _refused[(int)refusal.Kind]);
+            Interlocked.Increment(ref _rejected[(int)rejection.Kind]);
         }
     }
 
     /// <inheritdoc/>
-    public ValueTask CollectAsync(Sheet sheet, CancellationToken cancellation)
+    public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
-        sheet.Count(DeviceSeries.UploadWrites, Volatile.Read(ref _applied), "applied");
-        sheet.Count(DeviceSeries.UploadWrites, Volatile.Read(ref _outOfStep), "out-of-step");
+        writer.Count(DeviceSeries.UploadWrites, Volatile.Read(ref _applied), "applied");
+        writer.Count(DeviceSeries.UploadWrites, Volatile.Read(ref _outOfStep), "out-of-step");
         foreach (var kind in _kinds)
         {
             var code = JsonNamingPolicy.KebabCaseLower.ConvertName(kind.ToString());
-            sheet.Count(DeviceSeries.UploadWrites, Volatile.Read(ref _refused[(int)kind]), code);
+            writer.Count(DeviceSeries.UploadWrites, Volatile.Read(ref _rejected[(int)kind]), code);
         }
 
         return default;

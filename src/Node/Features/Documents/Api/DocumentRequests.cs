@@ -9,10 +9,10 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Features.Documents;
 
 /// <summary>The node that hosts a document's room, or the reason why the document can't be opened.</summary>
-/// <param name="Refusal">Why it can't be opened; null when it can.</param>
+/// <param name="Rejection">Why it can't be opened; null when it can.</param>
 /// <param name="Leader">The leader, which hosts the room; null if this node leads.</param>
 /// <param name="Term">The term in which this node leads.</param>
-internal readonly record struct RoomPlace(Problem? Refusal, Member? Leader = null, long Term = 0);
+internal readonly record struct RoomPlace(Problem? Rejection, Member? Leader = null, long Term = 0);
 
 /// <summary>
 /// Decides who may open a Yjs document, and which node hosts its room (the open document with its editors).
@@ -62,7 +62,7 @@ internal static class DocumentRequests
     /// Creates the editor for a request. Its token is checked now, and again for as long as it stays connected.
     /// </summary>
     /// <returns>Why it may not read the document; null when it may.</returns>
-    public static Problem? Admit(RequestContext request, Credentials shown, DocumentName name, out Editor editor)
+    public static Problem? Admit(RequestContext request, Credentials credentials, DocumentName name, out Editor editor)
     {
         var node = request.Node;
         var memory = node.Budgets.EditorMessages.Open(request.BudgetOwner);
@@ -72,17 +72,17 @@ internal static class DocumentRequests
             return null;
         }
 
-        var mayWrite = Refuse(Right.Write) is null;
+        var mayWrite = CheckAccess(Right.Write) is null;
         editor = new Editor(
-            mayWrite, () => Refuse(mayWrite ? Right.Write : Right.Read) is { } over ? ClosingOf(over) : null, memory);
-        return mayWrite ? null : Refuse(Right.Read);
+            mayWrite, () => CheckAccess(mayWrite ? Right.Write : Right.Read) is { } problem ? ClosingOf(problem) : null, memory);
+        return mayWrite ? null : CheckAccess(Right.Read);
 
-        Problem? Refuse(Right right)
+        Problem? CheckAccess(Right right)
         {
-            var caller = authenticator.Find(shown);
+            var caller = authenticator.Find(credentials);
             caller = right == Right.Read ? caller?.AsReader() : caller;
             return caller is null
-                ? Authenticator.Over
+                ? Authenticator.NoLongerAuthorized
                 : caller.Require(right) ?? caller.Require(name.Table, KeyRange.Prefix(name.Prefix()));
         }
     }
@@ -95,7 +95,7 @@ internal static class DocumentRequests
     {
         var node = request.Node;
         using var deadline = request.StartDeadline();
-        using var ending = deadline.EndWith(node.Health.Ending);
+        using var ending = deadline.ExpireWith(node.Health.Ending);
         try
         {
             var leader = await node.Consensus.WaitForLeaderAsync(deadline.Token);
@@ -109,7 +109,7 @@ internal static class DocumentRequests
             return new(_noLeader);
         }
 
-        return await node.Gate.ConfirmAsync(deadline.Token) == Passage.Open
+        return await node.Gate.ConfirmAsync(deadline.Token) == ReadGateResult.Open
             && node.Consensus.LedTerm is > 0 and var term
             ? new(CheckTable(name, RequestRouter.Find(node, name.Table)), Term: term)
             : new(_noLeader);
@@ -121,12 +121,12 @@ internal static class DocumentRequests
     public static Closing ClosingOf(Problem problem) => new(
         problem.Code switch
         {
-            ProblemCode.Malformed => Closing.Refused + 400,
-            ProblemCode.Unauthenticated => Closing.Refused + 401,
-            ProblemCode.Forbidden or ProblemCode.ForeignOrigin => Closing.Refused + 403,
-            ProblemCode.TableAbsent => Closing.Refused + 404,
-            ProblemCode.TableConflict or ProblemCode.NotHome => Closing.Refused + 409,
-            ProblemCode.TooLarge => Closing.Refused + 413,
+            ProblemCode.Malformed => Closing.Rejected + 400,
+            ProblemCode.Unauthenticated => Closing.Rejected + 401,
+            ProblemCode.Forbidden or ProblemCode.ForeignOrigin => Closing.Rejected + 403,
+            ProblemCode.TableAbsent => Closing.Rejected + 404,
+            ProblemCode.TableConflict or ProblemCode.NotHome => Closing.Rejected + 409,
+            ProblemCode.TooLarge => Closing.Rejected + 413,
             ProblemCode.Internal => Closing.Failed.Code,
             _ => Closing.Later,
         },

@@ -15,9 +15,9 @@ internal sealed class DocumentWrite(DocumentName name, RoomWrite write) : Change
 
     /// <summary>Switches to another row as the witness, after a write failed because its witness was gone.</summary>
     /// <returns>False when the document has no rows any more.</returns>
-    public bool TryOtherWitness(Outcome.Transacted missed)
+    public bool TryOtherWitness(Outcome.Transacted failed)
     {
-        if (missed.Results is not [OperationResult.Ranged { Rows: [var row] }]
+        if (failed.Results is not [OperationResult.Ranged { Rows: [var row] }]
             || row.Key.Span.SequenceEqual(name.KeyOf(DocumentRow.RemovedId)))
         {
             return false;
@@ -33,7 +33,7 @@ internal sealed class DocumentWrite(DocumentName name, RoomWrite write) : Change
         var table = RequestRouter.Find(request.Node, name.Table);
         if (DocumentRequests.CheckTable(name, table) is { } problem)
         {
-            return Plan.Refuse(problem);
+            return Plan.Reject(problem);
         }
 
         var operations = new List<Operation>(write.Removed.Count + 1);
@@ -51,10 +51,10 @@ internal sealed class DocumentWrite(DocumentName name, RoomWrite write) : Change
         }
 
         // An edit must not bring back a removed document. Checking one row is cheaper than checking the range.
-        var isThere = Condition.OnNumber(name.Table, witness, ConditionSubject.Exists, Comparison.Equal, 1);
+        var witnessExists = Condition.OnNumber(name.Table, witness, ConditionSubject.Exists, Comparison.Equal, 1);
         var keys = KeyRange.Prefix(name.Prefix());
         var findOther = new Operation.Range(name.Table, keys.Start, keys.End, Limit: 1, KeysOnly: true);
-        return Propose(new Transaction([table!.Requirement!.Value], [isThere], [.. operations], [findOther]));
+        return Propose(new Transaction([table!.Requirement!.Value], [witnessExists], [.. operations], [findOther]));
     }
 
     private static Plan Propose(Transaction transaction) => Plan.Propose(EntryCodec.EncodeTransaction(transaction));

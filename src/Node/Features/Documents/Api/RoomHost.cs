@@ -32,14 +32,14 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
     /// <inheritdoc/>
     public async ValueTask<Closing?> WriteAsync(DocumentName name, RoomWrite write)
     {
-        var request = new OwnRequest(node);
+        var request = new InternalRequest(node);
 var change = new DocumentWrite(name, write);
         using var deadline = Deadline.Start(node.Options.Wait, node.Time);
         var decision = await Proposals.DecideAsync(request, change, key: null, deadline);
         // The write's witness, the row that proves that the document still exists, is gone. Retry with another row.
-        while (decision.Proposal is Proposal.Done { Outcome: Outcome.Transacted { Succeeded: false } missed })
+        while (decision.Proposal is Proposal.Done { Outcome: Outcome.Transacted { Succeeded: false } failed })
         {
-            if (!change.TryOtherWitness(missed))
+            if (!change.TryOtherWitness(failed))
             {
                 return Closing.Removed;
             }
@@ -49,9 +49,9 @@ var change = new DocumentWrite(name, write);
 
         var problem = decision.Proposal switch
         {
-            null => decision.Refusal,
-            Proposal.Done done => Refusals.Of(done.Outcome, change, request.Options, caller: null),
-            var other => Refusals.OfProposal(other, isRepeatable: true),
+            null => decision.Rejection,
+            Proposal.Done done => Rejections.Of(done.Outcome, change, request.Options, caller: null),
+            var other => Rejections.OfProposal(other, isRetryable: true),
         };
         if (problem is null)
         {
@@ -63,7 +63,7 @@ var change = new DocumentWrite(name, write);
             null => null,
             { Code: ProblemCode.NoLeader or ProblemCode.CommitTimeout } => new(Closing.Restart, problem.Detail),
             { Code: ProblemCode.QuotaExceeded } => new(Closing.Later, problem.Detail) { IsForSpace = true },
-            { Code: ProblemCode.Fenced } => new(Closing.Refused + 409, "a lock guards the document's rows"),
+            { Code: ProblemCode.Fenced } => new(Closing.Rejected + 409, "a lock guards the document's rows"),
             _ => DocumentRequests.ClosingOf(problem),
         };
     }

@@ -9,9 +9,9 @@ namespace RaftCluster.Node.Features.Documents;
 internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom room, Editor editor)
 {
     /// <summary>A long message is sent in chunks, so that no connection holds a copy of all of it.</summary>
-    private const int Part = 32 << 10;
+    private const int ChunkSize = 32 << 10;
 
-    private const int LongRows = 256 << 10;
+    private const int LongResponseBytes = 256 << 10;
 
     /// <summary>Runs until the editor is closed, or has left.</summary>
     public async Task RunAsync()
@@ -21,7 +21,7 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
         {
             await SendAsync();
         }
-        catch (Exception gone) when (EditorSocket.IsGone(gone))
+        catch (Exception exception) when (EditorSocket.IsDisconnect(exception))
         {
             // What the editor sent before it disconnected is still stored.
             await receiving;
@@ -51,7 +51,7 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
                     }
 
                     room.Receive(editor, message);
-                    if (editor.Relieved is { IsCompleted: false } relieved)
+                    if (editor.ReadyForMore is { IsCompleted: false } relieved)
                     {
                         _ = await Task.WhenAny(relieved, editor.Closed);
                     }
@@ -65,7 +65,7 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
         {
             editor.Close(Closing.Slow);
         }
-        catch (Exception gone) when (EditorSocket.IsGone(gone))
+        catch (Exception exception) when (EditorSocket.IsDisconnect(exception))
         {
             editor.Close(Closing.Left);
         }
@@ -89,8 +89,8 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
     private async ValueTask SendAsync(SyncResponse response)
     {
         using var memory = call.Api.Budgets.EditorMessages.Open(editor.Owner);
-        var turn = response.RowBytes > LongRows ? call.Api.Get<Rooms>().LongMessages : null;
-        await (turn?.WaitAsync() ?? Task.CompletedTask);
+        var semaphore = response.RowBytes > LongResponseBytes ? call.Api.Get<Rooms>().LongMessages : null;
+        await (semaphore?.WaitAsync() ?? Task.CompletedTask);
         byte[] message;
         try
         {
@@ -98,7 +98,7 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
         }
         finally
         {
-            _ = turn?.Release();
+            _ = semaphore?.Release();
         }
 
         await SendAsync(message);
@@ -133,9 +133,9 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
 
     private async ValueTask SendAsync(byte[] message)
     {
-        for (var at = 0; at < message.Length && !editor.IsClosed; at += Part)
+        for (var at = 0; at < message.Length && !editor.IsClosed; at += ChunkSize)
         {
-            var length = Math.Min(Part, message.Length - at);
+            var length = Math.Min(ChunkSize, message.Length - at);
             if (!await socket.SendAsync(message.AsMemory(at, length), isLast: at + length == message.Length))
             {
                 editor.Close(Closing.Slow);

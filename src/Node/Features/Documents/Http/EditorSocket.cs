@@ -23,10 +23,10 @@ internal sealed class EditorSocket : IDisposable
     /// </summary>
     public const string Bearer = "bearer.";
 
-    private const int LongestReason = 123;
+    private const int MaxReasonBytes = 123;
 
-    private static readonly TimeSpan _lastWords = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan _lastWordsOverBudget = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan _closeTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _closeTimeoutOverBudget = TimeSpan.FromMilliseconds(100);
 
     private static readonly WebSocketMiddleware _handshakes = new(
         static _ => Task.CompletedTask,
@@ -88,14 +88,14 @@ Socket = socket;
     /// <summary>
     /// Rejects a WebSocket. A page can't see the status of a handshake, so the node accepts it and sends a close code.
     /// </summary>
-    public static async ValueTask RefuseAsync(Call call, Problem problem)
+    public static async ValueTask RejectAsync(Call call, Problem problem)
     {
         using var socket = await AcceptAsync(call);
         await socket.CloseAsync(DocumentRequests.ClosingOf(problem), DrainAsync(socket.Socket));
     }
 
     /// <summary>Whether an exception only means that the connection has ended.</summary>
-    public static bool IsGone(Exception failure) =>
+    public static bool IsDisconnect(Exception failure) =>
         failure is WebSocketException or IOException or OperationCanceledException or ObjectDisposedException;
 
     /// <summary>Discards what the other side still sends, so that it can read the close code.</summary>
@@ -109,7 +109,7 @@ Socket = socket;
                 _ = await socket.ReceiveAsync(dropped, CancellationToken.None);
             }
         }
-        catch (Exception gone) when (IsGone(gone))
+        catch (Exception exception) when (IsDisconnect(exception))
         {
             // The connection has ended, so there is nothing left to drain.
         }
@@ -119,9 +119,9 @@ Socket = socket;
     /// <returns>
     /// False when the editor read nothing for too long. Then only <see cref="CloseAsync"/> may follow.
     /// </returns>
-    public ValueTask<bool> SendAsync(ReadOnlyMemory<byte> part, bool isLast)
+    public ValueTask<bool> SendAsync(ReadOnlyMemory<byte> chunk, bool isLast)
     {
-        var sending = Socket.SendAsync(part, WebSocketMessageType.Binary, isLast, CancellationToken.None);
+        var sending = Socket.SendAsync(chunk, WebSocketMessageType.Binary, isLast, CancellationToken.None);
         if (sending.IsCompletedSuccessfully)
         {
             sending.GetAwaiter().GetResult();
@@ -129,7 +129,7 @@ Socket = socket;
         }
 
         _sending = sending.AsTask();
-        return InTimeAsync(_sending, _call.Api.Feeds.Limits.Stall);
+        return CompletesWithinAsync(_sending, _call.Api.Feeds.Limits.Stall);
     }
 
     /// <summary>
@@ -142,14 +142,14 @@ Socket = socket;
         try
         {
             var stall = _call.Api.Feeds.Limits.Stall;
-            if (await InTimeAsync(_sending, stall)
-                && await InTimeAsync(TellAsync(Socket, closing), stall)
-                && await InTimeAsync(receiving, _call.IsOverBudget ? _lastWordsOverBudget : _lastWords))
+            if (await CompletesWithinAsync(_sending, stall)
+                && await CompletesWithinAsync(SendCloseAsync(Socket, closing), stall)
+                && await CompletesWithinAsync(receiving, _call.IsOverBudget ? _closeTimeoutOverBudget : _closeTimeout))
             {
                 return;
             }
         }
-        catch (Exception gone) when (IsGone(gone))
+        catch (Exception exception) when (IsDisconnect(exception))
         {
             // The editor has already disconnected.
         }
@@ -160,9 +160,9 @@ Socket = socket;
     }
 
     /// <summary>Sends the frame that closes a socket.</summary>
-    public static Task TellAsync(WebSocket socket, Closing closing)
+    public static Task SendCloseAsync(WebSocket socket, Closing closing)
     {
-        _ = Utf8.FromUtf16(closing.Reason, stackalloc byte[LongestReason], out var fits, out _);
+        _ = Utf8.FromUtf16(closing.Reason, stackalloc byte[MaxReasonBytes], out var fits, out _);
         return socket.CloseOutputAsync(
             (WebSocketCloseStatus)closing.Code, closing.Reason[..fits], CancellationToken.None);
     }
@@ -170,7 +170,7 @@ Socket = socket;
     /// <inheritdoc/>
     public void Dispose() => Socket.Dispose();
 
-    private async ValueTask<bool> InTimeAsync(Task task, TimeSpan limit)
+    private async ValueTask<bool> CompletesWithinAsync(Task task, TimeSpan limit)
     {
         try
         {

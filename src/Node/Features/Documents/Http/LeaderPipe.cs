@@ -10,87 +10,87 @@ namespace RaftCluster.Node.Features.Documents;
 /// </summary>
 internal sealed class LeaderPipe(Call call, EditorSocket editor, WebSocket toLeader, Member leader)
 {
-    private const int Part = 4 << 10;
+    private const int ChunkSize = 4 << 10;
 
-    private static readonly TimeSpan _betweenLooks = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(500);
 
     /// <summary>Why this node aborted the connection to the leader; null unless it has.</summary>
-    private volatile Closing? _cut;
+    private volatile Closing? _abortReason;
 
     /// <summary>Runs until either side closes, or another node leads.</summary>
     public async Task RunAsync()
     {
-        var receiving = PassUpAsync();
+        var receiving = RelayToLeaderAsync();
         Closing closing;
 
         // Poll for a new leader, because one that hangs or is cut off leaves a connection that looks alive.
         await using (call.Api.Time.CreateTimer(
-            static pipe => ((LeaderPipe)pipe!).Look(), this, _betweenLooks, _betweenLooks))
+            static pipe => ((LeaderPipe)pipe!).CheckLeader(), this, _pollInterval, _pollInterval))
         {
-            closing = await PassDownAsync();
+            closing = await RelayToEditorAsync();
         }
 
         toLeader.Abort();
         await editor.CloseAsync(closing, receiving);
     }
 
-    private void Look()
+    private void CheckLeader()
     {
         var isStopping = call.Api.Feeds.IsStopping;
         if (isStopping || call.Api.Consensus.Leadership.Leader?.Id != leader.Id)
         {
-            _cut = isStopping ? Closing.Stopping : Closing.LeaderChanged;
+            _abortReason = isStopping ? Closing.Stopping : Closing.LeaderChanged;
             toLeader.Abort();
         }
     }
 
-    private async Task<Closing> PassDownAsync()
+    private async Task<Closing> RelayToEditorAsync()
     {
         try
         {
-            var buffer = new byte[Part].AsMemory();
+            var buffer = new byte[ChunkSize].AsMemory();
             while (true)
             {
-                var part = await toLeader.ReceiveAsync(buffer, CancellationToken.None);
-                if (part.MessageType == WebSocketMessageType.Close)
+                var chunk = await toLeader.ReceiveAsync(buffer, CancellationToken.None);
+                if (chunk.MessageType == WebSocketMessageType.Close)
                 {
                     return new Closing((int)toLeader.CloseStatus!, toLeader.CloseStatusDescription ?? "");
                 }
 
-                if (!await editor.SendAsync(buffer[..part.Count], part.EndOfMessage))
+                if (!await editor.SendAsync(buffer[..chunk.Count], chunk.EndOfMessage))
                 {
                     return Closing.Slow;
                 }
             }
         }
-        catch (Exception gone) when (EditorSocket.IsGone(gone))
+        catch (Exception exception) when (EditorSocket.IsDisconnect(exception))
         {
-            return _cut ?? Closing.LeaderChanged;
+            return _abortReason ?? Closing.LeaderChanged;
         }
     }
 
-    private async Task PassUpAsync()
+    private async Task RelayToLeaderAsync()
     {
         try
         {
-            var buffer = new byte[Part].AsMemory();
+            var buffer = new byte[ChunkSize].AsMemory();
             while (await editor.Socket.ReceiveAsync(buffer, CancellationToken.None) is
-                { MessageType: not WebSocketMessageType.Close } part)
+                { MessageType: not WebSocketMessageType.Close } chunk)
             {
                 await toLeader.SendAsync(
-                    buffer[..part.Count], part.MessageType, part.EndOfMessage, CancellationToken.None);
+                    buffer[..chunk.Count], chunk.MessageType, chunk.EndOfMessage, CancellationToken.None);
             }
         }
-        catch (Exception gone) when (EditorSocket.IsGone(gone))
+        catch (Exception exception) when (EditorSocket.IsDisconnect(exception))
         {
             // One side has disconnected. If the leader is still there, it stores what has reached it.
         }
 
         try
         {
-            await EditorSocket.TellAsync(toLeader, Closing.Left);
+            await EditorSocket.SendCloseAsync(toLeader, Closing.Left);
         }
-        catch (Exception gone) when (EditorSocket.IsGone(gone))
+        catch (Exception exception) when (EditorSocket.IsDisconnect(exception))
         {
             // The loop in the other direction notices that too.
         }

@@ -14,12 +14,12 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
     /// A message that is too long is read and discarded up to this length, because a long state must not disconnect its
     /// editor.
     /// </summary>
-    private const long MostSkipped = 64 << 20;
+    private const long MaxSkippedBytes = 64 << 20;
 
     /// <summary>Longer messages are not parsed on the thread that serves sockets.</summary>
-    private const int ParsedAtOnce = 64 << 10;
+    private const int MaxInlineParseBytes = 64 << 10;
 
-    private readonly byte[] _short = new byte[2 << 10];
+    private readonly byte[] _smallBuffer = new byte[2 << 10];
     private readonly Reservation _memory = call.Api.Bodies.Open(call.Http, call.BudgetOwner);
 
     /// <summary>Reads the next message. Its memory stays reserved until the next call.</summary>
@@ -29,46 +29,46 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
     public async ValueTask<EditorMessage?> ReadAsync(Editor editor, SemaphoreSlim longMessages)
     {
         Dispose();
-        var buffer = _short;
+        var buffer = _smallBuffer;
 var length = 0;
         while (true)
         {
-            var part = await ReceiveAsync(buffer.AsMemory(length));
-            if (part.MessageType != WebSocketMessageType.Binary)
+            var chunk = await ReceiveAsync(buffer.AsMemory(length));
+            if (chunk.MessageType != WebSocketMessageType.Binary)
             {
-                return part.MessageType == WebSocketMessageType.Text
+                return chunk.MessageType == WebSocketMessageType.Text
                     ? new EditorMessage.Refused(Closing.Damaged)
                     : null;
             }
 
-            length += part.Count;
+            length += chunk.Count;
             var isState = editor.RowsToFold > 0 && buffer is [Messages.Sync, Messages.Step2, ..];
-            var longest = DocumentLimits.MessageHeader + (isState ? DocumentLimits.State : DocumentLimits.Update);
-            var lacksMemory = !part.EndOfMessage
+            var maxLength = DocumentLimits.MessageHeader + (isState ? DocumentLimits.State : DocumentLimits.Update);
+            var lacksMemory = !chunk.EndOfMessage
                 && length == buffer.Length
-                && length <= longest
-                && !TryGrow(ref buffer, longest);
+                && length <= maxLength
+                && !TryGrow(ref buffer, maxLength);
             if (lacksMemory && !(isState && editor.Overflow is null))
             {
                 return new EditorMessage.Refused(Closing.Busy);
             }
 
             // A fold can be done later, so a state that does not fit into memory is skipped too.
-            if (length > longest || lacksMemory)
+            if (length > maxLength || lacksMemory)
             {
                 var message = EditorMessage.OfTooLong(buffer);
-                return message is EditorMessage.Refused || part.EndOfMessage || await SkipAsync(buffer)
+                return message is EditorMessage.Refused || chunk.EndOfMessage || await SkipAsync(buffer)
                     ? message
                     : new EditorMessage.Refused(Closing.LongUpdate);
             }
 
-            if (part.EndOfMessage)
+            if (chunk.EndOfMessage)
             {
                 break;
             }
         }
 
-        if (length <= ParsedAtOnce)
+        if (length <= MaxInlineParseBytes)
         {
             return EditorMessage.Read(buffer.AsSpan(0, length));
         }
@@ -95,12 +95,12 @@ var length = 0;
         var receiving = socket.ReceiveAsync(into, CancellationToken.None);
         return _memory.Amount == 0 || receiving.IsCompleted
             ? receiving
-            : new(receiving.AsTask().WaitAsync(call.Api.Bodies.LongestStall, call.Api.Time));
+            : new(receiving.AsTask().WaitAsync(call.Api.Bodies.MaxStall, call.Api.Time));
     }
 
-    private bool TryGrow(ref byte[] buffer, int longest)
+    private bool TryGrow(ref byte[] buffer, int maxLength)
     {
-        var length = Math.Min(4 * buffer.Length, longest + 1);
+        var length = Math.Min(4 * buffer.Length, maxLength + 1);
         if (!_memory.TryResize(length, Admission.OrAlone))
         {
             return false;
@@ -113,15 +113,15 @@ var length = 0;
     /// <returns>Whether the message has ended.</returns>
     private async ValueTask<bool> SkipAsync(byte[] buffer)
     {
-        for (var skipped = 0L; skipped < MostSkipped;)
+        for (var skipped = 0L; skipped < MaxSkippedBytes;)
         {
-            var part = await ReceiveAsync(buffer);
-            if (part.EndOfMessage)
+            var chunk = await ReceiveAsync(buffer);
+            if (chunk.EndOfMessage)
             {
-                return part.MessageType == WebSocketMessageType.Binary;
+                return chunk.MessageType == WebSocketMessageType.Binary;
             }
 
-            skipped += part.Count;
+            skipped += chunk.Count;
         }
 
         return false;

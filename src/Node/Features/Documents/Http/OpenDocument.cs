@@ -11,20 +11,20 @@ internal static class OpenDocument
     public const string Root = "/v1/documents/";
 
     /// <summary>Records the table and the document's name from a path that starts with <see cref="Root"/>.</summary>
-    public static void Name(Call call)
+    public static void ParsePath(Call call)
     {
         var path = call.Target.Path;
         var end = path.IndexOf('/', Root.Length);
-        call.Name(end < 0 ? path[Root.Length..] : path[Root.Length..end], end < 0 ? path.Length : end + 1);
+        call.SetPathParts(end < 0 ? path[Root.Length..] : path[Root.Length..end], end < 0 ? path.Length : end + 1);
     }
 
     /// <summary>Handles the request.</summary>
-    public static async ValueTask AnswerAsync(Call call)
+    public static async ValueTask RespondAsync(Call call)
     {
-        var shown = HttpCredentials.Of(call.Request, call.Api.Options.Security);
-        if (Read(call, shown, out var name, out var editor) is { } problem)
+        var credentials = HttpCredentials.Of(call.Request, call.Api.Options.Security);
+        if (Read(call, credentials, out var name, out var editor) is { } problem)
         {
-            await call.RefuseAsync(problem);
+            await call.RejectAsync(problem);
             return;
         }
 
@@ -32,8 +32,8 @@ internal static class OpenDocument
         {
             await (await DocumentRequests.FindRoomAsync(call, name) switch
             {
-                { Refusal: { } refusal } => call.RefuseAsync(refusal),
-                { Leader: { } leader } => PipeAsync(call, shown, leader),
+                { Rejection: { } rejection } => call.RejectAsync(rejection),
+                { Leader: { } leader } => PipeAsync(call, credentials, leader),
                 var here => ServeAsync(call, name, editor, here.Term),
             });
         }
@@ -44,20 +44,20 @@ internal static class OpenDocument
     }
 
     /// <summary>Validates the request, and acquires a slot among the feed's readers for it.</summary>
-    private static Problem? Read(Call call, Credentials shown, out DocumentName name, out Editor editor)
+    private static Problem? Read(Call call, Credentials credentials, out DocumentName name, out Editor editor)
     {
         name = null!;
 editor = null!;
         return TablePath.Read(call, out var table)
             ?? DocumentRequests.ReadName(table, PercentEncoding.Decode(call.KeyText), out name)
-            ?? DocumentRequests.Admit(call, shown, name, out editor)
-            ?? call.Query.RefuseRest()
+            ?? DocumentRequests.Admit(call, credentials, name, out editor)
+            ?? call.Query.RejectUnknown()
             ?? CheckHandshake(call)
             ?? FeedQuery.Enter(call.Api.Feeds);
     }
 
     private static Problem? CheckHandshake(Call call) => call.IsSocket
-        ? BrowserGuard.RefuseSocket(call.Request, call.Api.Options.HttpHosts)
+        ? BrowserGuard.RejectSocket(call.Request, call.Api.Options.HttpHosts)
         : Problem.Malformed("Upgrade", "a document is a WebSocket: open it with y-websocket");
 
     private static async ValueTask ServeAsync(Call call, DocumentName name, Editor editor, long term)
@@ -67,21 +67,21 @@ editor = null!;
         await new EditorSession(call, socket, room, editor).RunAsync();
     }
 
-    private static async ValueTask PipeAsync(Call call, Credentials shown, Member leader)
+    private static async ValueTask PipeAsync(Call call, Credentials credentials, Member leader)
     {
         using var file = call.Api.Budgets.ForwardingSockets.TryReserve(1, call.BudgetOwner);
         if (file is null)
         {
-            await call.RefuseAsync(
+            await call.RejectAsync(
                 new Problem(ProblemCode.Overloaded, "this node has no free socket to the leader") { Retryable = true });
             return;
         }
 
-        var (opened, refusal) = await call.Api.Forwarder.OpenSocketAsync(call, leader, shown);
+        var (opened, rejection) = await call.Api.Forwarder.OpenSocketAsync(call, leader, credentials);
         using var toLeader = opened;
         if (toLeader is null)
         {
-            await call.RefuseAsync(refusal!);
+            await call.RejectAsync(rejection!);
             return;
         }
 

@@ -6,11 +6,11 @@ namespace RaftCluster.Node.Features.Documents;
 internal sealed class DocumentsCollector(Rooms rooms) : ICollector
 {
     /// <inheritdoc/>
-    public ValueTask CollectAsync(Sheet sheet, CancellationToken cancellation)
+    public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
-        sheet.Set(DocumentSeries.DocumentEditors, rooms.Editors);
-        sheet.Count(DocumentSeries.DocumentFolds, rooms.Meters.Folds.Count);
-        sheet.Count(DocumentSeries.DocumentBadUpdates, rooms.Meters.BadUpdates.Count);
+        writer.Set(DocumentSeries.DocumentEditors, rooms.Editors);
+        writer.Count(DocumentSeries.DocumentFolds, rooms.Meters.Folds.Count);
+        writer.Count(DocumentSeries.DocumentBadUpdates, rooms.Meters.BadUpdates.Count);
         return default;
     }
 }

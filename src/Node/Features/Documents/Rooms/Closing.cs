@@ -12,7 +12,7 @@ internal sealed record Closing(int Code, string Reason)
     public const int Later = 1013;
 
     /// <summary>A permanent rejection has this code plus its HTTP status.</summary>
-    public const int Refused = 4000;
+    public const int Rejected = 4000;
 
     public static Closing Left { get; } = new(1000, "");
 
@@ -29,9 +29,9 @@ internal sealed record Closing(int Code, string Reason)
     public static Closing Compacted { get; } = new(Later, "history was compacted while the document was read");
 
     public static Closing Damaged { get; } =
-        new(Refused + 400, "a message is damaged, or is not of y-websocket; nothing of it was stored");
+        new(Rejected + 400, "a message is damaged, or is not of y-websocket; nothing of it was stored");
 
-    public static Closing Removed { get; } = new(Refused + 410, "the document was removed");
+    public static Closing Removed { get; } = new(Rejected + 410, "the document was removed");
 
     public static Closing LongMessage { get; } = TooLarge($"a message has at most {DocumentLimits.Update >> 20} MiB");
 
@@ -45,10 +45,10 @@ internal sealed record Closing(int Code, string Reason)
     public static Closing Fragmented { get; } =
         TooLarge($"a document's rows have at most {DocumentLimits.Ranges / 1_000_000} million ranges of clocks");
 
-    public static Closing ManyQuestions { get; } = TooLarge("too many messages 102 wait for the answer to sync step 1");
+    public static Closing TooManySaveChecks { get; } = TooLarge("too many messages 102 wait for the answer to sync step 1");
 
     /// <summary>Whether the rows take too much space, so that a fold may help.</summary>
     public bool IsForSpace { get; init; }
 
-    private static Closing TooLarge(string reason) => new(Refused + 413, reason);
+    private static Closing TooLarge(string reason) => new(Rejected + 413, reason);
 }

@@ -32,10 +32,10 @@ internal sealed class Editor(bool mayWrite, Func<Closing?>? check = null, Reserv
     private readonly TaskCompletionSource<Closing> _closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>The save checks that wait for its first response, or for its complete state.</summary>
-    private List<byte[]> _held = [];
+    private List<byte[]> _deferredSaveChecks = [];
     private Outgoing? _sending;
     private long _memory;
-    private TaskCompletionSource? _relieved;
+    private TaskCompletionSource? _readyForMore;
     private long _unsent;
     private long _unstored;
 
@@ -49,10 +49,10 @@ internal sealed class Editor(bool mayWrite, Func<Closing?>? check = null, Reserv
     public bool IsClosed => _closed.Task.IsCompleted;
 
     /// <summary>Completes when few enough of its bytes wait to be stored that its next message may be read.</summary>
-    public Task Relieved => Volatile.Read(ref _relieved)?.Task ?? Task.CompletedTask;
+    public Task ReadyForMore => Volatile.Read(ref _readyForMore)?.Task ?? Task.CompletedTask;
 
     /// <summary>Whether it has responded to the room's first sync step 1, and so has sent its offline edits.</summary>
-    public bool HasAnswered { get; set; }
+    public bool HasResponded { get; set; }
 
     /// <summary>
     /// Whether it has sent a message, of which the first is sync step 1. A newer update must not reach it before the
@@ -66,7 +66,7 @@ internal sealed class Editor(bool mayWrite, Func<Closing?>? check = null, Reserv
     public Closing? Overflow { get; set; }
 
     /// <summary>When its complete state was last requested.</summary>
-    public TimeSpan AskedAt { get; set; }
+    public TimeSpan StateRequestedAt { get; set; }
 
     /// <summary>The number of rows when its complete state was requested; 0 unless that response is pending.</summary>
     public int RowsToFold { get; set; }
@@ -116,19 +116,19 @@ internal sealed class Editor(bool mayWrite, Func<Closing?>? check = null, Reserv
     }
 
     /// <summary>Defers a save check that can't be confirmed yet.</summary>
-    public void Hold(byte[] question)
+    public void DeferSaveCheck(byte[] saveCheck)
     {
-        if (_held.Sum(static held => held.Length + 16) > DocumentLimits.Unstored)
+        if (_deferredSaveChecks.Sum(static deferred => deferred.Length + 16) > DocumentLimits.Unstored)
         {
-            Close(Closing.ManyQuestions);
+            Close(Closing.TooManySaveChecks);
         }
         else
         {
-            _held.Add(question);
+            _deferredSaveChecks.Add(saveCheck);
         }
     }
 
-    public List<byte[]> TakeHeldQuestions() => Interlocked.Exchange(ref _held, []);
+    public List<byte[]> TakeDeferredSaveChecks() => Interlocked.Exchange(ref _deferredSaveChecks, []);
 
     /// <summary>Waits until <see cref="TryTake"/> has something, or the editor is closed.</summary>
     public ValueTask<bool> WaitToSendAsync() => _outbox.Reader.WaitToReadAsync();
@@ -172,11 +172,11 @@ internal sealed class Editor(bool mayWrite, Func<Closing?>? check = null, Reserv
         _unstored += bytes;
         if (_unstored <= DocumentLimits.Unstored)
         {
-            Interlocked.Exchange(ref _relieved, null)?.SetResult();
+            Interlocked.Exchange(ref _readyForMore, null)?.SetResult();
         }
         else
         {
-            _relieved ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
+            _readyForMore ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
         }
     }
 

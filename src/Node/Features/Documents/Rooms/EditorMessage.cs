@@ -21,7 +21,7 @@ internal abstract record EditorMessage
             Messages.Saved when reader.Bytes().Length <= DocumentLimits.Update => new IsSaved(message.ToArray()),
             _ => null,
         };
-        return read is not null && reader.IsWhole ? read : new Refused(Closing.Damaged);
+        return read is not null && reader.IsComplete ? read : new Refused(Closing.Damaged);
     }
 
     /// <summary>Classifies a message that is too long to be read, by its first bytes.</summary>
@@ -38,7 +38,7 @@ internal abstract record EditorMessage
         Messages.Step2 when body.Length > DocumentLimits.State => new LongAnswer(),
         Messages.Update when body.Length > DocumentLimits.Update => new LongEdit(),
         Messages.Step2 or Messages.Update when UpdateOutline.Read(body) is { } outline =>
-            new Edit(new DocumentUpdate(body.ToArray(), outline), IsAnswer: step == Messages.Step2),
+            new Edit(new DocumentUpdate(body.ToArray(), outline), IsResponse: step == Messages.Step2),
         _ => null,
     };
 
@@ -56,7 +56,7 @@ var clock = reader.Number();
             }
         }
 
-        return reader.IsWhole ? new WhatIsNew(new ClockSet(ranges)) : null;
+        return reader.IsComplete ? new WhatIsNew(new ClockSet(ranges)) : null;
     }
 
     private static Present? ReadPresence(ReadOnlySpan<byte> body)
@@ -72,14 +72,14 @@ var clock = reader.Number(long.MaxValue);
             states.Add(new PresenceState(client, clock, json.SequenceEqual("null"u8) ? null : json.ToArray()));
         }
 
-        return reader.IsWhole ? new Present(states) : null;
+        return reader.IsComplete ? new Present(states) : null;
     }
 
     /// <summary>Sync step 1, with the clocks that the editor has.</summary>
     public sealed record WhatIsNew(ClockSet Known) : EditorMessage;
 
     /// <summary>An update. As sync step 2, it is the response to the room's sync step 1.</summary>
-    public sealed record Edit(DocumentUpdate Update, bool IsAnswer) : EditorMessage;
+    public sealed record Edit(DocumentUpdate Update, bool IsResponse) : EditorMessage;
 
     /// <summary>A sync step 2 that is too long to be read.</summary>
     public sealed record LongAnswer : EditorMessage;

@@ -17,17 +17,17 @@ internal static class Messages
     public static byte[] Heartbeat { get; } = OfPresence([]);
 
     /// <summary>Sync step 1 with an empty vector, which requests the editor's complete state.</summary>
-    public static byte[] AskForAll { get; } = AskForNews(new ClockSet([]));
+    public static byte[] FullStateRequest { get; } = OfSyncRequest(new ClockSet([]));
 
     public static byte[] PermissionDenied { get; } =
         new WireWriter().Number(Auth).Number(0).EndWith("this token may only read the document"u8);
 
     /// <summary>Sync step 1. A state vector names only clocks that have no gap before them.</summary>
-    public static byte[] AskForNews(ClockSet known)
+    public static byte[] OfSyncRequest(ClockSet known)
     {
-        var whole = Array.FindAll(known.Ranges.ToArray(), static range => range.Start == 0);
-        var vector = new WireWriter().Number(whole.Length);
-        foreach (var range in whole)
+        var contiguous = Array.FindAll(known.Ranges.ToArray(), static range => range.Start == 0);
+        var vector = new WireWriter().Number(contiguous.Length);
+        foreach (var range in contiguous)
         {
             _ = vector.Number(range.Client).Number(range.End);
         }

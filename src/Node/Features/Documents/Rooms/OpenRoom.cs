@@ -34,7 +34,7 @@ internal sealed class OpenRoom
 Name = name;
 _term = term;
         _memory = new RoomMemory(rooms.Budgets.DocumentRooms.Open(owner), rooms.Budgets.EditorMessages);
-        _room = new Room(rooms.Meters, foldsEarly: Random.Shared.Next(Folding.MostEarly + 1), _memory);
+        _room = new Room(rooms.Meters, foldsEarly: Random.Shared.Next(FoldScheduler.MaxEarly + 1), _memory);
     }
 
     public DocumentName Name { get; }
@@ -162,7 +162,7 @@ writing = new TaskCompletionSource();
         Volatile.Write(ref _cursor, cursor);
         var opened = Hub.Time.GetTimestamp();
 var ticks = 0;
-        await using var clock = Hub.Time.CreateTimer(static room => ((OpenRoom)room!).NoteTick(), this, _tick, _tick);
+        await using var clock = Hub.Time.CreateTimer(static room => ((OpenRoom)room!).OnTick(), this, _tick, _tick);
         while (true)
         {
             var step = await cursor.ReadAsync(changes.Begin(), CancellationToken.None);
@@ -194,7 +194,7 @@ var ticks = 0;
         }
     }
 
-    private void NoteTick()
+    private void OnTick()
     {
         _isTickDue = true;
         Wake();
@@ -269,13 +269,13 @@ var ticks = 0;
         writing.SetResult();
     }
 
-    private RoomWrite? NextWrite(RoomWrite? last, Closing? refusal)
+    private RoomWrite? NextWrite(RoomWrite? last, Closing? rejection)
     {
         lock (_lock)
         {
             if (last is not null)
             {
-                _room.Finish(last, refusal);
+                _room.Finish(last, rejection);
             }
 
             var next = _end is null ? _room.NextWrite() : null;

@@ -17,7 +17,7 @@ internal sealed class Presence
     /// <summary>
     /// Editors echo what they receive, so a client that left is remembered until those echoes have arrived.
     /// </summary>
-    private static readonly TimeSpan _remembered = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan _retention = TimeSpan.FromSeconds(30);
 
     private readonly Dictionary<long, Entry> _clients = [];
 
@@ -34,9 +34,9 @@ internal sealed class Presence
 
     /// <summary>Applies an editor's presence states. States beyond its limits are silently dropped.</summary>
     /// <returns>The changes to broadcast.</returns>
-    public List<PresenceState> Take(Editor editor, List<PresenceState> states, TimeSpan now)
+    public List<PresenceState> Apply(Editor editor, List<PresenceState> states, TimeSpan now)
     {
-        var news = new List<PresenceState>();
+        var changes = new List<PresenceState>();
         foreach (var state in states)
         {
             var known = _clients.GetValueOrDefault(state.Client);
@@ -51,30 +51,30 @@ internal sealed class Presence
                 editor.Send(Messages.OfPresence([state with { Json = null }]));
             }
 
-            if (!IsNews(known, state, editor))
+            if (!IsNewer(known, state, editor))
             {
                 continue;
             }
 
             Set(new Entry(state, editor, now));
-            news.Add(state);
+            changes.Add(state);
         }
 
-        return news;
+        return changes;
     }
 
     /// <summary>Removes the clients of an editor. Their clocks stay, so that their next state is accepted.</summary>
     /// <returns>The changes to broadcast.</returns>
     public List<PresenceState> Leave(Editor editor, TimeSpan now)
     {
-        var news = new List<PresenceState>();
+        var changes = new List<PresenceState>();
         foreach (var entry in _clients.Values.Where(entry => entry.Owner == editor).ToList())
         {
-            news.Add(entry.State with { Json = null });
-            Set(new Entry(news[^1], null, now));
+            changes.Add(entry.State with { Json = null });
+            Set(new Entry(changes[^1], null, now));
         }
 
-        return news;
+        return changes;
     }
 
     /// <summary>Whether all these clocks belong to clients whose presence this editor reports.</summary>
@@ -86,7 +86,7 @@ internal sealed class Presence
     {
         foreach (var (client, entry) in _clients)
         {
-            if (entry.State.Json is null && now - entry.Since > _remembered)
+            if (entry.State.Json is null && now - entry.Since > _retention)
             {
                 Count(entry, -1);
                 _ = _clients.Remove(client);
@@ -102,7 +102,7 @@ internal sealed class Presence
         state is { Json: not null, Clock: > 0 }
         && (known is null || (known.State.Json is null && known.State.Clock == state.Clock));
 
-    private static bool IsNews(Entry? known, PresenceState state, Editor editor)
+    private static bool IsNewer(Entry? known, PresenceState state, Editor editor)
     {
         if (known is null)
         {

@@ -21,7 +21,7 @@ internal sealed class Room
     private readonly Presence _presence = new();
     private readonly Audience _audience;
     private readonly WriteQueue _queue;
-    private readonly Folding _folding;
+    private readonly FoldScheduler _foldScheduler;
 
     /// <summary>This room's writes whose committed rows it has not received yet.</summary>
     private readonly Dictionary<string, RoomWrite> _written = new(StringComparer.Ordinal);
@@ -40,8 +40,8 @@ internal sealed class Room
         _meters = meters;
         _memory = memory ?? RoomMemory.Unlimited();
         _audience = new Audience(_editors, _memory);
-        _folding = new Folding(_rows, foldsEarly);
-        _queue = new WriteQueue(_rows, editor => _folding.Ask(editor, _now));
+        _foldScheduler = new FoldScheduler(_rows, foldsEarly);
+        _queue = new WriteQueue(_rows, editor => _foldScheduler.RequestState(editor, _now));
     }
 
     /// <summary>Why the room can't continue; null while it can.</summary>
@@ -56,7 +56,7 @@ internal sealed class Room
         _editors.Add(editor);
         if (editor.MayWrite)
         {
-            editor.Send(Messages.AskForNews(_rows.Union.Items));
+            editor.Send(Messages.OfSyncRequest(_rows.Union.Items));
         }
 
         if (_presence.States is { Count: > 0 } states)
@@ -69,8 +69,8 @@ internal sealed class Room
     public void Leave(Editor editor)
     {
         _ = _editors.Remove(editor);
-        _folding.NoteLeft(editor);
-        Tell(_presence.Leave(editor, _now), but: null);
+        _foldScheduler.OnEditorLeft(editor);
+        BroadcastPresence(_presence.Leave(editor, _now), except: null);
     }
 
     public void Receive(Editor editor, EditorMessage message)
@@ -83,39 +83,39 @@ internal sealed class Room
         editor.IsListening = true;
         switch (message)
         {
-            case EditorMessage.WhatIsNew asked:
-                Sync(editor, asked.Known);
+            case EditorMessage.WhatIsNew request:
+                Sync(editor, request.Known);
                 break;
             case EditorMessage.Edit edit when editor.MayWrite:
-                Take(editor, edit);
+                ReceiveEdit(editor, edit);
                 break;
             case EditorMessage.Edit { Update.Outline.IsEmpty: false }:
                 editor.Send(Messages.PermissionDenied);
                 break;
-            case EditorMessage.LongAnswer when editor is { HasAnswered: true, RowsToFold: > 0, Overflow: null }:
+            case EditorMessage.LongAnswer when editor is { HasResponded: true, RowsToFold: > 0, Overflow: null }:
                 // The document is too large to be folded, which is no fault of the editor.
                 editor.RowsToFold = 0;
-                _folding.NoteAnswer();
+                _foldScheduler.ResetCounts();
                 break;
-            case EditorMessage.LongAnswer when editor is { MayWrite: true, HasAnswered: false }:
+            case EditorMessage.LongAnswer when editor is { MayWrite: true, HasResponded: false }:
             case EditorMessage.LongEdit when editor.MayWrite:
-                Enqueue(new Waiting(editor, null), isAnswer: message is EditorMessage.LongAnswer);
+                Enqueue(new Waiting(editor, null), isResponse: message is EditorMessage.LongAnswer);
                 break;
             case EditorMessage.LongAnswer or EditorMessage.LongEdit:
                 editor.Close(editor.Overflow ?? Closing.LongMessage);
                 break;
-            case EditorMessage.IsSaved asked when editor.MayWrite:
-                AskSaved(editor, asked.Message);
+            case EditorMessage.IsSaved request when editor.MayWrite:
+                ReceiveSaveCheck(editor, request.Message);
                 break;
             case EditorMessage.Present present when TryReserve(Presence.CostOf(present.States), Admission.OrAlone):
-                Tell(_presence.Take(editor, present.States, _now), but: editor);
+                BroadcastPresence(_presence.Apply(editor, present.States, _now), except: editor);
                 break;
             case EditorMessage.WhoIsThere:
                 editor.Send(Messages.OfPresence(_presence.States));
                 break;
-            case EditorMessage.Refused refused:
-                _meters.BadUpdates.Add(refused.Closing == Closing.Damaged ? 1 : 0);
-                editor.Close(refused.Closing);
+            case EditorMessage.Refused rejected:
+                _meters.BadUpdates.Add(rejected.Closing == Closing.Damaged ? 1 : 0);
+                editor.Close(rejected.Closing);
                 break;
         }
     }
@@ -133,14 +133,14 @@ internal sealed class Room
         _revision = Math.Max(_revision, revision);
         var hadRows = _rows.Count > 0;
         var hasRemoved = false;
-        var news = new List<(DocumentUpdate Update, Editor? Author)>();
+        var changed = new List<(DocumentUpdate Update, Editor? Author)>();
         foreach (var change in changes.Where(static change => change.Value is not null))
         {
             hasRemoved |= Remove(change.Id);
-            Add(revision, change.Id, change.Value!.Value, news);
+            Add(revision, change.Id, change.Value!.Value, changed);
         }
 
-        _audience.SendUpdates(news);
+        _audience.SendUpdates(changed);
         foreach (var change in changes.Where(static change => change.Value is null))
         {
             hasRemoved |= Remove(change.Id);
@@ -159,10 +159,10 @@ internal sealed class Room
 
         if (hasRemoved)
         {
-            _folding.NoteRemoved();
+            _foldScheduler.OnRowsRemoved();
         }
 
-        _folding.Ask(_editors, _now);
+        _foldScheduler.RequestState(_editors, _now);
     }
 
     /// <summary>
@@ -182,25 +182,25 @@ internal sealed class Room
     }
 
     /// <param name="write">The write.</param>
-    /// <param name="refusal">Why it was not committed, or may not have been; null when it was.</param>
-    public void Finish(RoomWrite write, Closing? refusal)
+    /// <param name="rejection">Why it was not committed, or may not have been; null when it was.</param>
+    public void Finish(RoomWrite write, Closing? rejection)
     {
-        if (refusal is not null)
+        if (rejection is not null)
         {
             _ = _written.Remove(write.Id);
         }
         else if (write.BeginsFold)
         {
             _meters.Folds.Add();
-            _folding.NoteStored();
+            _foldScheduler.OnFoldStored();
         }
 
-        if (refusal is { Code: Closing.Restart })
+        if (rejection is { Code: Closing.Restart })
         {
-            Close(refusal);
+            Close(rejection);
         }
 
-        _queue.Finish(write, refusal);
+        _queue.Finish(write, rejection);
     }
 
     /// <summary>Does the periodic work: repairs, timeouts and heartbeats.</summary>
@@ -210,14 +210,14 @@ internal sealed class Room
         _now = now;
         if (_beforeRemovals is not null && !_rows.Union.Covers(_beforeRemovals))
         {
-            _folding.NoteLoss(now);
+            _foldScheduler.OnContentLost(now);
         }
 
         _beforeRemovals = null;
-        _folding.Ask(_editors, now);
+        _foldScheduler.RequestState(_editors, now);
         foreach (var editor in _editors)
         {
-            if (editor.Overflow is { } overflow && now - editor.AskedAt > _stateTimeout)
+            if (editor.Overflow is { } overflow && now - editor.StateRequestedAt > _stateTimeout)
             {
                 editor.Close(overflow);
             }
@@ -229,7 +229,7 @@ internal sealed class Room
         {
             _lastHeartbeat = now;
             _presence.Forget(now);
-            _audience.Send(Messages.Heartbeat, but: null);
+            _audience.Send(Messages.Heartbeat, except: null);
         }
     }
 
@@ -253,51 +253,51 @@ internal sealed class Room
         editor.Send(new Outgoing(null, response));
     }
 
-    private void Take(Editor editor, EditorMessage.Edit edit)
+    private void ReceiveEdit(Editor editor, EditorMessage.Edit edit)
     {
-        var isFold = edit.IsAnswer && editor is { HasAnswered: true, RowsToFold: > 0 };
+        var isFold = edit.IsResponse && editor is { HasResponded: true, RowsToFold: > 0 };
         var outline = edit.Update.Outline;
         var waiting = new Waiting(editor, edit.Update, IsFold: isFold)
         {
-            IsCopy = _rows.Count == 0 && !outline.IsEmpty && (edit.IsAnswer || !_presence.AreOf(editor, outline.Items)),
+            IsCopy = _rows.Count == 0 && !outline.IsEmpty && (edit.IsResponse || !_presence.AreOf(editor, outline.Items)),
         };
         if (isFold)
         {
-            TakeFold(waiting);
+            ReceiveFold(waiting);
             return;
         }
 
         if (edit.Update.Bytes.Length > DocumentLimits.Update)
         {
-            Enqueue(new Waiting(editor, null), edit.IsAnswer);
+            Enqueue(new Waiting(editor, null), edit.IsResponse);
             return;
         }
 
         // A stored document may have any size, but long updates must fit into its owner's share.
-        if (!TryReserve(waiting.Memory, waiting.Memory > MemoryBudget.Small ? Admission.Strict : Admission.OrAlone))
+        if (!TryReserve(waiting.Memory, waiting.Memory > MemoryBudget.MaxSmallSize ? Admission.Strict : Admission.OrAlone))
         {
             editor.Close(Closing.Busy);
             return;
         }
 
-        Enqueue(waiting, edit.IsAnswer);
+        Enqueue(waiting, edit.IsResponse);
     }
 
-    private void Enqueue(Waiting waiting, bool isAnswer)
+    private void Enqueue(Waiting waiting, bool isResponse)
     {
         var editor = waiting.From;
         _queue.Add(waiting);
-        if (isAnswer && !editor.HasAnswered)
+        if (isResponse && !editor.HasResponded)
         {
-            editor.HasAnswered = true;
-            editor.TakeHeldQuestions().ForEach(question => _queue.Add(new Waiting(editor, null, question)));
+            editor.HasResponded = true;
+            editor.TakeDeferredSaveChecks().ForEach(saveCheck => _queue.Add(new Waiting(editor, null, saveCheck)));
         }
     }
 
-    private void TakeFold(Waiting fold)
+    private void ReceiveFold(Waiting fold)
     {
         var editor = fold.From;
-        _folding.NoteState(editor, fold.Update!.Outline);
+        _foldScheduler.OnStateReceived(editor, fold.Update!.Outline);
         if (TryReserve(fold.Memory, Admission.OrAlone))
         {
             _queue.Add(fold);
@@ -308,26 +308,26 @@ internal sealed class Room
         }
     }
 
-    private void AskSaved(Editor editor, byte[] question)
+    private void ReceiveSaveCheck(Editor editor, byte[] saveCheck)
     {
 #if CHAOS
         if (StateMachine.Mutant.Is(StateMachine.DocumentMutants.SayItIsSavedEarly))
         {
-            editor.Send(question);
+            editor.Send(saveCheck);
             return;
         }
 #endif
-        if (editor.HasAnswered)
+        if (editor.HasResponded)
         {
-            _queue.Add(new Waiting(editor, null, question));
+            _queue.Add(new Waiting(editor, null, saveCheck));
         }
         else
         {
-            editor.Hold(question);
+            editor.DeferSaveCheck(saveCheck);
         }
     }
 
-    private void Add(long revision, string id, ReadOnlyMemory<byte> value, List<(DocumentUpdate, Editor?)> news)
+    private void Add(long revision, string id, ReadOnlyMemory<byte> value, List<(DocumentUpdate, Editor?)> changed)
     {
         if (id == DocumentRow.RemovedId)
         {
@@ -341,7 +341,7 @@ internal sealed class Room
             return;
         }
 
-        if ((_written.Remove(id, out var own) ? own.Updates : DocumentRow.Read(value)) is not { } updates)
+        if ((_written.Remove(id, out var localWrite) ? localWrite.Updates : DocumentRow.Read(value)) is not { } updates)
         {
             _meters.BadUpdates.Add();
             return;
@@ -351,7 +351,7 @@ internal sealed class Room
         {
             if (!_rows.Union.Covers(updates[at].Outline))
             {
-                news.Add((updates[at], own?.Authors[at]));
+                changed.Add((updates[at], localWrite?.Authors[at]));
             }
         }
 
@@ -359,7 +359,7 @@ internal sealed class Room
         _rows.Add(row);
         if (!row.IsFold)
         {
-            _folding.NoteAdded(row);
+            _foldScheduler.OnRowAdded(row);
         }
     }
 
@@ -376,11 +376,11 @@ internal sealed class Room
         return true;
     }
 
-    private void Tell(List<PresenceState> news, Editor? but)
+    private void BroadcastPresence(List<PresenceState> changed, Editor? except)
     {
-        if (news.Count > 0)
+        if (changed.Count > 0)
         {
-            _audience.Send(Messages.OfPresence(news), but);
+            _audience.Send(Messages.OfPresence(changed), except);
         }
     }
 }

@@ -43,7 +43,7 @@ internal sealed class RoomChanges(ChangeHub hub, DocumentName name, Action<long,
         do
         {
             await Task.Yield();
-            using var turn = await hub.TakeTurnAsync(cancellation);
+            using var permit = await hub.AcquirePermitAsync(cancellation);
             using var view = hub.Store.Read();
             if (revision < view.OldestRevision)
             {
@@ -62,7 +62,7 @@ internal sealed class RoomChanges(ChangeHub hub, DocumentName name, Action<long,
     }
 
     /// <inheritdoc/>
-    public bool Take(IChangeWalk change)
+    public bool Receive(IChangeIterator change)
     {
         _revision = change.Revision;
         _changes.Add(Read(change.Key, change.ReadAfter()));

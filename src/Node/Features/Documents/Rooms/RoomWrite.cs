@@ -3,17 +3,17 @@ namespace RaftCluster.Node.Features.Documents;
 /// <summary>An editor's message that waits for a write: an update, a fold, or a save check (message 102).</summary>
 /// <param name="From">The editor.</param>
 /// <param name="Update">The update or the fold; null for a save check, and for an update that was too long.</param>
-/// <param name="Question">The save check.</param>
+/// <param name="SaveCheck">The save check.</param>
 /// <param name="IsFold">Whether the update is the editor's whole state.</param>
-internal sealed record Waiting(Editor From, DocumentUpdate? Update, byte[]? Question = null, bool IsFold = false)
+internal sealed record Waiting(Editor From, DocumentUpdate? Update, byte[]? SaveCheck = null, bool IsFold = false)
 {
     /// <summary>Whether the editor made the update before it connected, or has it from elsewhere.</summary>
     public bool IsCopy { get; init; }
 
     /// <summary>Whether it represents an update that is too long for a row, and was discarded.</summary>
-    public bool IsTooLong => Update is null && Question is null;
+    public bool IsTooLong => Update is null && SaveCheck is null;
 
-    public int Cost => DocumentLimits.CostOfMessage + (Update?.Bytes ?? Question ?? []).Length;
+    public int Cost => DocumentLimits.CostOfMessage + (Update?.Bytes ?? SaveCheck ?? []).Length;
 
     /// <summary>The bytes of memory that it takes, with its outline.</summary>
     public long Memory => Cost + ((long)(Update?.Outline.Ranges ?? 0) * DocumentLimits.CostOfRange);
@@ -39,7 +39,7 @@ internal sealed class RoomWrite(bool isFold = false)
     public List<Editor> Authors { get; } = [];
 
     /// <summary>The messages that this write resolves, in the order of their arrival.</summary>
-    public List<Waiting> Settled { get; } = [];
+    public List<Waiting> Resolved { get; } = [];
 
     /// <summary>Whether it is a step of a fold that has nothing new, so that its failure loses nothing.</summary>
     public bool IsOptional { get; set; }
@@ -54,11 +54,11 @@ internal sealed class RoomWrite(bool isFold = false)
     /// Whether it fills a document without rows from an editor's copy, which may be that of a deleted document.
     /// </summary>
     public bool BeginsFromCopy =>
-        Witness is null && Updates.Count > 0 && Settled.Exists(static one => one.IsFold || one.IsCopy);
+        Witness is null && Updates.Count > 0 && Resolved.Exists(static one => one.IsFold || one.IsCopy);
 
     public bool IsFold => isFold;
 
-    public bool BeginsFold => isFold && Settled.Count > 0;
+    public bool BeginsFold => isFold && Resolved.Count > 0;
 
     public bool IsEmpty => Updates.Count == 0 && Removed.Count == 0;
 }

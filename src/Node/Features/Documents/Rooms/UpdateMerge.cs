@@ -36,9 +36,9 @@ internal static class UpdateMerge
             return [state];
         }
 
-        var news = Outlined(Join([state.Bytes], stored).Build(UpdateBuilder.Encode(state.Outline.Removals)));
-        List<DocumentUpdate> parts = news.Bytes.Length <= DocumentLimits.Update ? [news] : SplitNews(news);
-        parts.AddRange(Pack(ItemsOf([state.Bytes], news.Outline.Items)));
+        var unstored = Outlined(Join([state.Bytes], stored).Build(UpdateBuilder.Encode(state.Outline.Removals)));
+        List<DocumentUpdate> parts = unstored.Bytes.Length <= DocumentLimits.Update ? [unstored] : SplitUnstored(unstored);
+        parts.AddRange(Pack(ItemsOf([state.Bytes], unstored.Outline.Items)));
         _ = parts.RemoveAll(static part => part.Outline.IsEmpty);
         return parts.TrueForAll(static part => part.Bytes.Length <= DocumentLimits.Update) ? parts : null;
     }
@@ -47,13 +47,13 @@ internal static class UpdateMerge
     /// Yjs holds a client's items back until it has the clocks before them. The last part has each client's first
     /// clocks and the removals, so editors show nothing of the update until they have all of it.
     /// </summary>
-    private static List<DocumentUpdate> SplitNews(DocumentUpdate news)
+    private static List<DocumentUpdate> SplitUnstored(DocumentUpdate unstored)
     {
-        var removals = UpdateBuilder.Encode(news.Outline.Removals);
+        var removals = UpdateBuilder.Encode(unstored.Outline.Removals);
         var heads = new UpdateBuilder();
         var rest = new List<EncodedItem>();
         var client = -1L;
-        foreach (var item in ItemsOf([news.Bytes], new ClockSet([])))
+        foreach (var item in ItemsOf([unstored.Bytes], new ClockSet([])))
         {
             var end = item.Clocks.Start;
             if (item.Clocks.Client != client && HeadOf(item) is var head
@@ -142,11 +142,11 @@ internal static class UpdateMerge
             for (var rest = run; rest.Bytes.Count > 0 && done.End < run.Clocks.End;)
             {
                 var item = TakeFirst(ref rest);
-                var wanted = item.Clocks with { Start = Math.Max(item.Clocks.Start, done.End) };
-                while (known.FirstMissing(wanted) is { } missing)
+                var remaining = item.Clocks with { Start = Math.Max(item.Clocks.Start, done.End) };
+                while (known.FirstMissing(remaining) is { } missing)
                 {
                     yield return item.Slice(missing);
-                    wanted = wanted with { Start = missing.End };
+                    remaining = remaining with { Start = missing.End };
                 }
 
                 done = done with { End = Math.Max(done.End, item.Clocks.End) };

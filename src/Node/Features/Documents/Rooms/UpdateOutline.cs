@@ -29,7 +29,7 @@ internal sealed record UpdateOutline(ClockSet Items, ClockSet Removals)
         var reader = new WireReader(update);
         var items = ReadItems(ref reader, out var collected);
         var removals = ReadRemovals(ref reader);
-        if (!reader.IsWhole)
+        if (!reader.IsComplete)
         {
             return null;
         }
@@ -60,7 +60,7 @@ var clock = reader.Number();
             {
                 var info = reader.Byte();
                 var end = clock + UpdateItem.Read(ref reader, info, client, clock);
-                reader.Require(end > clock && end <= WireReader.Largest);
+                reader.Require(end > clock && end <= WireReader.MaxSafeInteger);
                 if (!UpdateItem.IsGap(info))
                 {
                     Append(ranges, new ClockRange(client, clock, end));
@@ -88,7 +88,7 @@ var clock = reader.Number();
             {
                 var clock = reader.Number();
 var length = reader.Number();
-                reader.Require(length > 0 && clock + length <= WireReader.Largest);
+                reader.Require(length > 0 && clock + length <= WireReader.MaxSafeInteger);
                 Append(ranges, new ClockRange(client, clock, clock + length));
             }
         }

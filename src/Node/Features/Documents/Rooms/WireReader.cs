@@ -10,16 +10,16 @@ namespace RaftCluster.Node.Features.Documents;
 internal ref struct WireReader(ReadOnlySpan<byte> bytes)
 {
     /// <summary>The largest integer that JavaScript counts exactly.</summary>
-    public const long Largest = (1L << 53) - 1;
+    public const long MaxSafeInteger = (1L << 53) - 1;
 
-    private const int Deepest = 500;
+    private const int MaxDepth = 500;
 
     private ReadOnlySpan<byte> _rest = bytes;
 
     public bool IsDamaged { get; private set; }
 
     /// <summary>Whether all bytes were read, and were valid.</summary>
-    public readonly bool IsWhole => !IsDamaged && _rest.IsEmpty;
+    public readonly bool IsComplete => !IsDamaged && _rest.IsEmpty;
 
     /// <summary>The bytes that were not read yet.</summary>
     public readonly ReadOnlySpan<byte> Rest => _rest;
@@ -38,7 +38,7 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
 
     /// <summary>Reads a number of up to 56 bits.</summary>
     /// <param name="maximum">A larger number is damage.</param>
-    public long Number(long maximum = Largest)
+    public long Number(long maximum = MaxSafeInteger)
     {
         var number = 0L;
         for (var shift = 0; shift < 56; shift += 7)
@@ -80,7 +80,7 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
     /// <returns>Whether it is an object.</returns>
     public bool SkipValue(int depth = 0)
     {
-        Require(depth < Deepest);
+        Require(depth < MaxDepth);
         var kind = (ValueKind)Byte();
         switch (kind)
         {
@@ -88,7 +88,7 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
                 break;
             case ValueKind.Integer:
                 // The first byte has the sign and six bits.
-                Require(Byte() < 0x80 || Number() <= Largest >> 6);
+                Require(Byte() < 0x80 || Number() <= MaxSafeInteger >> 6);
                 break;
             case ValueKind.Float32:
                 _ = Take(4);
@@ -122,7 +122,7 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
     {
         try
         {
-            var json = new Utf8JsonReader(text, new JsonReaderOptions { MaxDepth = Deepest });
+            var json = new Utf8JsonReader(text, new JsonReaderOptions { MaxDepth = MaxDepth });
             return json.Read() && json.TrySkip() && !json.Read();
         }
         catch (JsonException)

@@ -5,8 +5,8 @@ namespace RaftCluster.Node.Features.Documents;
 /// the next row.
 /// </summary>
 /// <param name="rows">The document's rows.</param>
-/// <param name="askForState">Requests an editor's complete state.</param>
-internal sealed class WriteQueue(StoredRows rows, Action<Editor> askForState)
+/// <param name="requestState">Requests an editor's complete state.</param>
+internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
 {
     private const int SharedRowBytes = 256 << 10;
 
@@ -16,7 +16,7 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> askForState)
     private readonly Queue<RoomWrite> _steps = new();
 
     /// <summary>The editors of which an update was rejected. Their later updates would leave a gap.</summary>
-    private readonly HashSet<Editor> _refused = [];
+    private readonly HashSet<Editor> _rejected = [];
 
     private long _waitingMemory;
 
@@ -27,10 +27,10 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> askForState)
         ? _waitingMemory
         : _waitingMemory + _steps.SelectMany(static step => step.Updates).Sum(static part => (long)part.Bytes.Length);
 
-    public void Add(Waiting waiting)
+    public void Add(Waiting pending)
     {
-        Account(waiting, 1);
-        _waiting.Enqueue(waiting);
+        Account(pending, 1);
+        _waiting.Enqueue(pending);
     }
 
     /// <summary>The next write, which may have nothing to store. Null when nothing waits.</summary>
@@ -38,7 +38,7 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> askForState)
     {
         if (IsEmpty)
         {
-            _refused.Clear();
+            _rejected.Clear();
             return null;
         }
 
@@ -56,18 +56,18 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> askForState)
         var size = 0;
         while (_waiting.TryPeek(out var next))
         {
-            if (write.Settled.Count > 0 && (next.IsFold || size + next.Cost > SharedRowBytes))
+            if (write.Resolved.Count > 0 && (next.IsFold || size + next.Cost > SharedRowBytes))
             {
                 break;
             }
 
             size += next.Cost;
-            write.Settled.Add(_waiting.Dequeue());
+            write.Resolved.Add(_waiting.Dequeue());
             if (next.IsTooLong)
             {
                 Overflow(next.From, Closing.LongUpdate);
             }
-            else if (next.Update is { } update && next.From.Overflow is null && !_refused.Contains(next.From))
+            else if (next.Update is { } update && next.From.Overflow is null && !_rejected.Contains(next.From))
             {
                 AddUpdate(write, next.From, update);
             }
@@ -78,34 +78,34 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> askForState)
 
     /// <summary>Ends a write, and confirms the save checks that waited for it.</summary>
     /// <param name="write">The write.</param>
-    /// <param name="refusal">Why it was not committed; null when it was.</param>
-    public void Finish(RoomWrite write, Closing? refusal)
+    /// <param name="rejection">Why it was not committed; null when it was.</param>
+    public void Finish(RoomWrite write, Closing? rejection)
     {
-        if (refusal is not null)
+        if (rejection is not null)
         {
-            Fail(write, refusal);
+            Fail(write, rejection);
         }
         else if (write.CompletesState && write.Authors[0] is { Overflow: not null } author)
         {
             author.Overflow = null;
-            author.TakeHeldQuestions().ForEach(author.Send);
+            author.TakeDeferredSaveChecks().ForEach(author.Send);
         }
 
-        foreach (var waiting in write.Settled)
+        foreach (var pending in write.Resolved)
         {
-            Account(waiting, -1);
-            if (waiting.Question is not { } question)
+            Account(pending, -1);
+            if (pending.SaveCheck is not { } saveCheck)
             {
                 continue;
             }
 
-            if (waiting.From.Overflow is null)
+            if (pending.From.Overflow is null)
             {
-                waiting.From.Send(question);
+                pending.From.Send(saveCheck);
             }
             else
             {
-                waiting.From.Hold(question);
+                pending.From.DeferSaveCheck(saveCheck);
             }
         }
     }
@@ -114,16 +114,16 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> askForState)
     public void Clear()
     {
         _steps.Clear();
-        while (_waiting.TryDequeue(out var waiting))
+        while (_waiting.TryDequeue(out var pending))
         {
-            Account(waiting, -1);
+            Account(pending, -1);
         }
     }
 
-    private void Account(Waiting waiting, int sign)
+    private void Account(Waiting pending, int sign)
     {
-        waiting.From.CountUnstored(sign * waiting.Cost);
-        _waitingMemory += sign * waiting.Memory;
+        pending.From.CountUnstored(sign * pending.Cost);
+        _waitingMemory += sign * pending.Memory;
     }
 
     private void AddUpdate(RoomWrite write, Editor author, DocumentUpdate update)
@@ -133,10 +133,10 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> askForState)
             return;
         }
 
-        var most = rows.Union.Items.Covers(update.Outline.Items)
+        var maxSize = rows.Union.Items.Covers(update.Outline.Items)
             ? DocumentLimits.RowsWithRemovals
             : DocumentLimits.Rows;
-        if (rows.Size > most)
+        if (rows.Size > maxSize)
         {
             Overflow(author, Closing.Full);
             return;
@@ -154,19 +154,19 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> askForState)
 
     private RoomWrite BeginFold(Waiting fold)
     {
-        var steps = _refused.Contains(fold.From) ? [] : FoldPlan.Of(rows, fold.From, fold.Update!);
+        var steps = _rejected.Contains(fold.From) ? [] : FoldPlan.Of(rows, fold.From, fold.Update!);
         if (steps.Count == 0 && fold.From.Overflow is { } overflow)
         {
-            Refuse(fold.From, overflow);
+            Reject(fold.From, overflow);
         }
 
         steps.ForEach(_steps.Enqueue);
         var first = _steps.TryDequeue(out var step) ? step : new RoomWrite();
-        first.Settled.Add(fold);
+        first.Resolved.Add(fold);
         return first;
     }
 
-    private void Fail(RoomWrite write, Closing refusal)
+    private void Fail(RoomWrite write, Closing rejection)
     {
         _steps.Clear();
         if (write.IsOptional)
@@ -176,13 +176,13 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> askForState)
 
         foreach (var author in write.Authors)
         {
-            if (refusal.IsForSpace && !write.IsFold)
+            if (rejection.IsForSpace && !write.IsFold)
             {
-                Overflow(author, refusal);
+                Overflow(author, rejection);
             }
             else
             {
-                Refuse(author, refusal);
+                Reject(author, rejection);
             }
         }
     }
@@ -194,12 +194,12 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> askForState)
     private void Overflow(Editor editor, Closing cause)
     {
         editor.Overflow ??= cause;
-        askForState(editor);
+        requestState(editor);
     }
 
-    private void Refuse(Editor editor, Closing closing)
+    private void Reject(Editor editor, Closing closing)
     {
-        _ = _refused.Add(editor);
+        _ = _rejected.Add(editor);
         editor.Close(closing);
     }
 }

@@ -10,11 +10,11 @@ namespace RaftCluster.Node.Features.Etcd.Access;
 /// <summary>A change to the row of a user or a role, or the rejection of that change.</summary>
 /// <param name="Value">Its new value; null to delete it.</param>
 /// <param name="Format">The oldest entry format that supports the new value.</param>
-/// <param name="Refusal">Why the change is rejected; null if it is accepted.</param>
-internal readonly record struct RowEdit(byte[]? Value, byte Format = EntryFormats.OfRoles, EtcdStatus? Refusal = null)
+/// <param name="Rejection">Why the change is rejected; null if it is accepted.</param>
+internal readonly record struct RowEdit(byte[]? Value, byte Format = EntryFormats.OfRoles, EtcdStatus? Rejection = null)
 {
     /// <summary>A rejection.</summary>
-    public static implicit operator RowEdit(EtcdStatus refusal) => new(null, Refusal: refusal);
+    public static implicit operator RowEdit(EtcdStatus rejection) => new(null, Rejection: rejection);
 
     /// <summary>An edit that stores a token.</summary>
     public static RowEdit Of(TokenRow token) => new(token.ToJson(), token.Format);
@@ -35,7 +35,7 @@ internal sealed class AccessRows(NodeServices api, EtcdProposals proposals, Etcd
         + "'raftctl status' shows them");
 
     /// <summary>The right of a built-in role; null for any other name.</summary>
-    public static Right? FixedRightOf(string role) 
+    public static Right? BuiltInRightOf(string role) 
 {
 if (role == Root)
 {
@@ -51,15 +51,15 @@ return null;
 }
 
     /// <summary>Builds a response from a linearizable read of the rows.</summary>
-    public async ValueTask<Reply> ReadAsync(EtcdCall call, Func<IRowReader, Reply> answer)
+    public async ValueTask<Reply> ReadAsync(EtcdCall call, Func<IRowReader, Reply> response)
     {
-        if (await reads.ConfirmAsync(call) is { } late)
+        if (await reads.ConfirmAsync(call) is { } error)
         {
-            return late;
+            return error;
         }
 
         using var rows = reads.Read();
-        return answer(rows);
+        return response(rows);
     }
 
     /// <summary>Edits a row with compare-and-swap, and retries if the row was changed concurrently.</summary>
@@ -69,41 +69,41 @@ return null;
     /// <param name="edit">
     /// Computes the edit from the current rows and from the row, which is null if it does not exist.
     /// </param>
-    /// <param name="answer">The response for a success.</param>
+    /// <param name="response">The response for a success.</param>
     public async ValueTask<Reply> EditAsync(
-        EtcdCall call, string table, string name, Func<IRowReader, Row?, RowEdit> edit, IMessage answer)
+        EtcdCall call, string table, string name, Func<IRowReader, Row?, RowEdit> edit, IMessage response)
     {
         var key = Encoding.UTF8.GetBytes(name);
         while (true)
         {
-            if (await reads.ConfirmAsync(call) is { } late)
+            if (await reads.ConfirmAsync(call) is { } error)
             {
-                return late;
+                return error;
             }
 
-            Row? held;
+            Row? current;
             RowEdit next;
             using (var rows = reads.Read())
             {
-                held = key.Length == 0 ? null : rows.Get(table, key, rows.Position.Revision);
-                next = edit(rows, held);
+                current = key.Length == 0 ? null : rows.Get(table, key, rows.Position.Revision);
+                next = edit(rows, current);
             }
 
-            if (next.Refusal is { } refusal)
+            if (next.Rejection is { } rejection)
             {
-                return refusal;
+                return rejection;
             }
 
             var transaction = new Transaction(
                 [],
-                [Condition.OnNumber(table, key, ConditionSubject.Revision, Comparison.Equal, held?.Revision ?? 0)],
+                [Condition.OnNumber(table, key, ConditionSubject.Revision, Comparison.Equal, current?.Revision ?? 0)],
                 [next.Value is { } value
                     ? new Operation.Put(table, key, value, SystemTables.ContentType)
                     : new Operation.Delete(table, key)],
                 []);
             var format = table == SystemTables.Tokens ? Math.Max(next.Format, TokenName.FormatOf(name)) : next.Format;
             var (outcome, failed) = await proposals.ProposeAsync(
-                EntryCodec.EncodeTransactionOf(format, transaction), call);
+                EntryCodec.EncodeTransactionWithFormat(format, transaction), call);
             if (outcome is null)
             {
                 return failed == EtcdStatus.NotCapable && format == EntryFormats.OfRoles ? _tooNew : failed!;
@@ -113,7 +113,7 @@ return null;
             {
                 // The next request on this node must see the new rights.
                 await api.Session.CatchUpAsync();
-                return Reply.Of(answer);
+                return Reply.Of(response);
             }
         }
     }

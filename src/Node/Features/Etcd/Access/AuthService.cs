@@ -25,14 +25,14 @@ internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdRea
             return EtcdStatus.AuthenticationOff;
         }
 
-        var salted = FindSalted(request.Name);
-        if (await OpenAsync(call, request, salted) is { } opened)
+        var user = FindPasswordUser(request.Name);
+        if (await TryPasswordLoginAsync(call, request, user) is { } loginReply)
         {
-            return opened;
+            return loginReply;
         }
 
-        var named = request.Password.StartsWith($"{request.Name}.", StringComparison.Ordinal) ? request.Password : $"{request.Name}.{request.Password}";
-        foreach (var token in IsRoot(request.Name) ? [request.Password, named] : (string[])[named])
+        var qualifiedToken = request.Password.StartsWith($"{request.Name}.", StringComparison.Ordinal) ? request.Password : $"{request.Name}.{request.Password}";
+        foreach (var token in IsRoot(request.Name) ? [request.Password, qualifiedToken] : (string[])[qualifiedToken])
         {
             var (caller, problem) = await FindAsync(authenticator, new Credentials($"Bearer {token}"));
             if (problem is { Retryable: true })
@@ -41,7 +41,7 @@ internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdRea
             }
 
             // A token from the admin token file has no name, so it logs in as etcd's user root.
-            if (caller is not null && (token == named || caller.Name == Authenticator.NameOfFile))
+            if (caller is not null && (token == qualifiedToken || caller.Name == Authenticator.FileTokenName))
             {
                 return Reply.Of(new AuthenticateResponse { Header = headers.At(0), Token = token });
             }
@@ -53,20 +53,20 @@ internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdRea
             return unconfirmed;
         }
 
-        var newest = FindSalted(request.Name);
-        return (newest?.Password == salted?.Password ? null : await OpenAsync(call, request, newest))
+        var newest = FindPasswordUser(request.Name);
+        return (newest?.Password == user?.Password ? null : await TryPasswordLoginAsync(call, request, newest))
             ?? EtcdStatus.AuthenticationFailed;
     }
 
     /// <summary>Finds a user whose secret is derived from a password.</summary>
-    private TokenRow? FindSalted(string name)
+    private TokenRow? FindPasswordUser(string name)
     {
         using var rows = reads.Read();
         return TokenRow.Find(rows, name) is { Password: not null } token ? token : null;
     }
 
     /// <returns>The response; null without such a user, or for a wrong password.</returns>
-    private async ValueTask<Reply?> OpenAsync(EtcdCall call, AuthenticateRequest request, TokenRow? user)
+    private async ValueTask<Reply?> TryPasswordLoginAsync(EtcdCall call, AuthenticateRequest request, TokenRow? user)
     {
         if (user is null)
         {
@@ -74,20 +74,20 @@ internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdRea
         }
 
         var address = call.Http.Http.Connection.RemoteIpAddress?.ToString() ?? "";
-        var (secret, isBusy) = await api.Passwords.OpenAsync(
+        var (secret, isBusy) = await api.Passwords.VerifyAsync(
             request.Name, user, request.Password, address, call.Deadline.Token);
         if (isBusy)
         {
             return (Reply)EtcdStatus.TooManyRequests;
         }
 
-        return secret is not null && !api.Authenticator!.HasEnded(user)
+        return secret is not null && !api.Authenticator!.HasExpired(user)
             ? Reply.Of(new AuthenticateResponse { Header = headers.At(0), Token = $"{request.Name}.{secret}" })
             : default(Reply?);
     }
 
-    private static async ValueTask<(Caller? Caller, Problem? Problem)> FindAsync(Authenticator authenticator, Credentials shown) =>
-        authenticator.Find(shown) is { } known ? (known, null) : await authenticator.FindNewestAsync(shown);
+    private static async ValueTask<(Caller? Caller, Problem? Problem)> FindAsync(Authenticator authenticator, Credentials credentials) =>
+        authenticator.Find(credentials) is { } known ? (known, null) : await authenticator.FindNewestAsync(credentials);
 
-    private static bool IsRoot(string name) => name is "root" or Authenticator.NameOfFile;
+    private static bool IsRoot(string name) => name is "root" or Authenticator.FileTokenName;
 }

@@ -15,7 +15,7 @@ internal sealed class EtcdAccess(NodeServices api)
     /// Reads a request's credentials. etcd's clients send the token without a scheme, in the header <c>token</c> or
     /// <c>Authorization</c>, or present a certificate.
     /// </summary>
-    public static Credentials ShownBy(HttpRequest request, NodeSecurity security)
+    public static Credentials ReadCredentials(HttpRequest request, NodeSecurity security)
     {
         var text = request.Headers["token"].ToString() is { Length: > 0 } token ? token : request.Headers.Authorization.ToString();
         return text.Length == 0 ? HttpCredentials.OfCertificate(request, security)
@@ -24,27 +24,27 @@ internal sealed class EtcdAccess(NodeServices api)
 
     /// <summary>Authenticates a client.</summary>
     /// <returns>The caller or the rejection. Both are null if the node requires no tokens.</returns>
-    public async ValueTask<(Caller? Caller, EtcdStatus? Refusal)> AdmitAsync(Credentials shown)
+    public async ValueTask<(Caller? Caller, EtcdStatus? Refusal)> AuthenticateAsync(Credentials credentials)
     {
-        if (api.Authenticator is not { } keeper)
+        if (api.Authenticator is not { } authenticator)
         {
             return (null, null);
         }
 
-        if (shown is { Authorization.Length: 0, Name: null })
+        if (credentials is { Authorization.Length: 0, Name: null })
         {
-            return (null, shown.Doubt is null ? EtcdStatus.UserEmpty : EtcdStatus.PermissionDenied);
+            return (null, credentials.CertificateError is null ? EtcdStatus.UserEmpty : EtcdStatus.PermissionDenied);
         }
 
-        if (keeper.Find(shown) is { } known)
+        if (authenticator.Find(credentials) is { } known)
         {
             return (known, null);
         }
 
-        var (caller, problem) = await keeper.FindNewestAsync(shown);
+        var (caller, problem) = await authenticator.FindNewestAsync(credentials);
         return caller is not null ? (caller, null)
             // The token may be newer than this node's rows. Do not call it invalid, because clients would discard it.
             : problem!.Retryable ? (null, EtcdStatus.NoLeader)
-            : (null, shown.Name is null ? EtcdStatus.InvalidToken : EtcdStatus.PermissionDenied);
+            : (null, credentials.Name is null ? EtcdStatus.InvalidToken : EtcdStatus.PermissionDenied);
     }
 }

@@ -20,12 +20,12 @@ internal sealed partial class EtcdAudit(Call http)
     /// <summary>Runs an action, and writes an audit line before and after it.</summary>
     /// <param name="method">The method, which must have an audit action.</param>
     /// <param name="request">The request.</param>
-    /// <param name="answer">Runs the action.</param>
-    public async ValueTask<Reply> AnswerAsync(EtcdMethod method, IMessage request, Func<ValueTask<Reply>> answer)
+    /// <param name="handler">Runs the action.</param>
+    public async ValueTask<Reply> RunAsync(EtcdMethod method, IMessage request, Func<ValueTask<Reply>> handler)
     {
         if (http.Api.Audit is not { } audit)
         {
-            return await answer();
+            return await handler();
         }
 
         AuditEntry entry;
@@ -39,7 +39,7 @@ internal sealed partial class EtcdAudit(Call http)
                 StatusCode.Unavailable, $"raftcluster: what is asked for can't be written to this node's audit log, so nothing was done: {OneLine.Of(failed)}");
         }
 
-        var reply = await answer();
+        var reply = await handler();
         var outcome = reply.Status.Code switch
         {
             StatusCode.Ok => AuditLog.Applied,
@@ -48,7 +48,7 @@ internal sealed partial class EtcdAudit(Call http)
         };
         try
         {
-            await audit.EndAsync(entry, outcome, json => WriteEnd(json, reply.Status));
+            await audit.EndAsync(entry, outcome, json => WriteStatus(json, reply.Status));
         }
         catch (Exception failed) when (AuditLog.IsFailure(failed))
         {
@@ -59,24 +59,24 @@ internal sealed partial class EtcdAudit(Call http)
     }
 
     /// <summary>Records that a request for an action was rejected.</summary>
-    public async ValueTask RefuseAsync(EtcdMethod method, EtcdStatus refusal)
+    public async ValueTask RecordRejectionAsync(EtcdMethod method, EtcdStatus rejection)
     {
         if (method.Action is null
             || http.Api.Audit is not { } audit
-            || (http.Caller is null ? audit.Strangers : audit.Refusals).Take() is not { } leftOut)
+            || (http.Caller is null ? audit.UnauthenticatedLimiter : audit.RejectionLimiter).TryAcquire() is not { } suppressed)
         {
             return;
         }
 
         try
         {
-            await audit.NoteAsync(ActionOf(method, json =>
+            await audit.RecordAsync(ActionOf(method, json =>
             {
                 json.WriteString("outcome", AuditLog.NotApplied);
-                WriteEnd(json, refusal);
-                if (leftOut > 0)
+                WriteStatus(json, rejection);
+                if (suppressed > 0)
                 {
-                    json.WriteNumber("leftOut", leftOut);
+                    json.WriteNumber("leftOut", suppressed);
                 }
             }));
         }
@@ -86,14 +86,14 @@ internal sealed partial class EtcdAudit(Call http)
         }
     }
 
-    private AuditAction ActionOf(EtcdMethod method, Action<Utf8JsonWriter> more) => new(method.Action!, json => Audited.WriteAsker(json, http), json =>
+    private AuditAction ActionOf(EtcdMethod method, Action<Utf8JsonWriter> more) => new(method.Action!, json => Audited.WriteCaller(json, http), json =>
     {
         json.WriteString("method", http.Method);
         json.WriteString("path", http.Target.Path);
         more(json);
     });
 
-    private static void WriteEnd(Utf8JsonWriter json, EtcdStatus status)
+    private static void WriteStatus(Utf8JsonWriter json, EtcdStatus status)
     {
         json.WriteNumber("status", (int)status.Code);
         if (status.Text.Length > 0)

@@ -21,30 +21,30 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
 {
     private static readonly ByteString _zero = ByteString.CopyFrom(0);
 
-    private static readonly EtcdStatus _fixed = new(
+    private static readonly EtcdStatus _builtIn = new(
         StatusCode.FailedPrecondition,
         "raftcluster: this role is built in and can't be changed; 'role add' makes one that can");
 
     private static readonly EtcdStatus _tooLong = new(
         StatusCode.InvalidArgument,
-        $"raftcluster: a role's name has at most {RoleRow.LongestName} bytes, and its permissions at most "
-        + $"{RoleRow.LongestRow >> 10} KiB");
+        $"raftcluster: a role's name has at most {RoleRow.MaxNameLength} bytes, and its permissions at most "
+        + $"{RoleRow.MaxRowLength >> 10} KiB");
 
     /// <summary>Defines a role without permissions.</summary>
     public ValueTask<Reply> AddAsync(EtcdCall call, AuthRoleAddRequest request)
     {
-        if (request.Name.Length == 0 || Encoding.UTF8.GetByteCount(request.Name) > RoleRow.LongestName)
+        if (request.Name.Length == 0 || Encoding.UTF8.GetByteCount(request.Name) > RoleRow.MaxNameLength)
         {
             return new(request.Name.Length == 0 ? EtcdStatus.RoleEmpty : _tooLong);
         }
 
         // Scripts for etcd add the role root before they grant it. Here it always exists.
-        var answer = new AuthRoleAddResponse { Header = headers.At(0) };
+        var response = new AuthRoleAddResponse { Header = headers.At(0) };
         return request.Name == AccessRows.Root
-            ? new(Reply.Of(answer))
+            ? new(Reply.Of(response))
             : rows.EditAsync(
                 call, SystemTables.Roles, request.Name,
-                static (_, held) => held is null ? Store(new RoleRow([])) : EtcdStatus.RoleExists, answer);
+                static (_, current) => current is null ? Store(new RoleRow([])) : EtcdStatus.RoleExists, response);
     }
 
     /// <summary>Deletes a role. Its users lose it at once.</summary>
@@ -55,16 +55,16 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
     /// <summary>Lets a role read or write a key or a range.</summary>
     public ValueTask<Reply> GrantAsync(EtcdCall call, AuthRoleGrantPermissionRequest request)
     {
-        if (request.Perm is not { } asked)
+        if (request.Perm is not { } requested)
         {
             return new(EtcdStatus.PermissionMissing);
         }
 
-        var granted = Read(asked.Key, asked.RangeEnd, asked.PermType);
+        var granted = Read(requested.Key, requested.RangeEnd, requested.PermType);
         var isEmpty = granted.End is { } end
-            ? end.Length > 0 && asked.Key.Span.SequenceCompareTo(end) >= 0
-            : asked.Key.IsEmpty;
-        return isEmpty || !Enum.IsDefined(asked.PermType)
+            ? end.Length > 0 && requested.Key.Span.SequenceCompareTo(end) >= 0
+            : requested.Key.IsEmpty;
+        return isEmpty || !Enum.IsDefined(requested.PermType)
             ? new(EtcdStatus.InvalidManagement)
             : EditAsync(call, request.Name, role => Store(role.With(granted)),
                 new AuthRoleGrantPermissionResponse { Header = headers.At(0) });
@@ -89,20 +89,20 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
         var defined = view.Range(SystemTables.Roles, KeyRange.All, view.Position.Revision)
             .Select(static row => Encoding.UTF8.GetString(row.Key.Span))
             .Where(name => MaySee(call, view, name));
-        var all = Rights.Words.Where(static role => AccessRows.FixedRightOf(role) is not null).Union(defined);
+        var all = Rights.Names.Where(static role => AccessRows.BuiltInRightOf(role) is not null).Union(defined);
         return Reply.Of(new AuthRoleListResponse { Header = headers.At(0), Roles = { all } });
     });
 
     /// <summary>Returns a role's permissions.</summary>
     public ValueTask<Reply> GetAsync(EtcdCall call, AuthRoleGetRequest request) => rows.ReadAsync(call, view =>
     {
-        var answer = new AuthRoleGetResponse { Header = headers.At(0) };
+        var response = new AuthRoleGetResponse { Header = headers.At(0) };
         var row = RoleRow.Find(view, request.Role);
-        if (row is null && AccessRows.FixedRightOf(request.Role) is { } right)
+        if (row is null && AccessRows.BuiltInRightOf(request.Role) is { } right)
         {
-            answer.Perm.AddRange(
-                right < Right.Read ? [] : [Show(new KeyPermission([0], [], Reads: true, Writes: right > Right.Read))]);
-            return Reply.Of(answer);
+            response.Perm.AddRange(
+                right < Right.Read ? [] : [ToMessage(new KeyPermission([0], [], Reads: true, Writes: right > Right.Read))]);
+            return Reply.Of(response);
         }
 
         if (!MaySee(call, view, request.Role))
@@ -110,24 +110,24 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
             return EtcdStatus.PermissionDenied;
         }
 
-        answer.Perm.AddRange(row is null ? [] : RoleRow.Read(row.Value).Permissions.Select(Show));
-        return row is null ? EtcdStatus.RoleNotFound : Reply.Of(answer);
+        response.Perm.AddRange(row is null ? [] : RoleRow.Read(row.Value).Permissions.Select(ToMessage));
+        return row is null ? EtcdStatus.RoleNotFound : Reply.Of(response);
     });
 
     /// <summary>Administrators see all roles, and users their own.</summary>
     private static bool MaySee(EtcdCall call, IRowReader view, string role) =>
-        call.Refuse(Right.Admin) is null
-            || TokenRow.Find(view, call.Caller!.Name)?.RolesIn(view).Any(own => own.Name == role) == true;
+        call.CheckRight(Right.Admin) is null
+            || TokenRow.Find(view, call.Caller!.Name)?.RolesIn(view).Any(grant => grant.Name == role) == true;
 
     private static RowEdit Store(RoleRow role) =>
-        role.ToJson() is { Length: <= RoleRow.LongestRow } json ? new RowEdit(json) : _tooLong;
+        role.ToJson() is { Length: <= RoleRow.MaxRowLength } json ? new RowEdit(json) : _tooLong;
 
     private static KeyPermission Read(ByteString key, ByteString end, Kind kind) =>
         new(key.ToByteArray(), end.IsEmpty
             ? null
             : KeyRanges.EndOf(end).ToArray(), Reads: kind != Kind.Write, Writes: kind != Kind.Read);
 
-    private static Permission Show(KeyPermission permission) => new()
+    private static Permission ToMessage(KeyPermission permission) => new()
     {
         PermType = permission switch
         {
@@ -139,10 +139,10 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
         RangeEnd = permission.End is [] ? _zero : ByteString.CopyFrom(permission.End ?? []),
     };
 
-    private ValueTask<Reply> EditAsync(EtcdCall call, string name, Func<RoleRow, RowEdit> edit, IMessage answer)
+    private ValueTask<Reply> EditAsync(EtcdCall call, string name, Func<RoleRow, RowEdit> edit, IMessage response)
     {
-        var absent = AccessRows.FixedRightOf(name) is null ? EtcdStatus.RoleNotFound : _fixed;
+        var absent = AccessRows.BuiltInRightOf(name) is null ? EtcdStatus.RoleNotFound : _builtIn;
         return rows.EditAsync(call, SystemTables.Roles, name,
-            (_, held) => held is null ? absent : edit(RoleRow.Read(held.Value)), answer);
+            (_, current) => current is null ? absent : edit(RoleRow.Read(current.Value)), response);
     }
 }

@@ -17,7 +17,7 @@ namespace RaftCluster.Node.Features.Etcd.Access;
 /// <param name="rows">Reads and edits the tokens.</param>
 internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessRows rows)
 {
-    private static readonly EtcdStatus _switch = new(
+    private static readonly EtcdStatus _setByOption = new(
         StatusCode.FailedPrecondition, "raftcluster: nodes ask clients who they are when they are started with --admin-token-file");
 
     private static readonly EtcdStatus _empty = new(StatusCode.InvalidArgument, "raftcluster: the password is empty");
@@ -30,11 +30,11 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
     /// controls it.
     /// </summary>
     public ValueTask<Reply> EnableAsync(EtcdCall call, AuthEnableRequest request) =>
-        new(api.Authenticator is null ? _switch : Reply.Of(new AuthEnableResponse { Header = headers.At(0) }));
+        new(api.Authenticator is null ? _setByOption : Reply.Of(new AuthEnableResponse { Header = headers.At(0) }));
 
     /// <inheritdoc cref="EnableAsync"/>
     public ValueTask<Reply> DisableAsync(EtcdCall call, AuthDisableRequest request) =>
-        new(api.Authenticator is not null ? _switch : Reply.Of(new AuthDisableResponse { Header = headers.At(0) }));
+        new(api.Authenticator is not null ? _setByOption : Reply.Of(new AuthDisableResponse { Header = headers.At(0) }));
 
     /// <summary>Creates a token, which at first may only monitor the cluster.</summary>
     public async ValueTask<Reply> AddAsync(EtcdCall call, AuthUserAddRequest request)
@@ -44,7 +44,7 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             return EtcdStatus.UserEmpty;
         }
 
-        if (!TokenName.IsValid(request.Name) || request.Name == Authenticator.NameOfFile)
+        if (!TokenName.IsValid(request.Name) || request.Name == Authenticator.FileTokenName)
         {
             return new EtcdStatus(StatusCode.InvalidArgument, $"raftcluster: '{request.Name}' is no name of a token: {TokenName.Form}");
         }
@@ -55,13 +55,13 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             return request.HashedPassword.Length > 0 ? _hashed : _empty;
         }
 
-        var (hash, salt) = await api.Passwords.KeepAsync(
+        var (hash, salt) = await api.Passwords.HashAsync(
             isByCertificate ? TokenRow.NewSecret() : request.Password, call.Deadline.Token);
         return await rows.EditAsync(
             call,
             SystemTables.Tokens,
             request.Name,
-            (_, held) => held is null
+            (_, existing) => existing is null
                 ? Store(call, new TokenRow(Right.Monitor, [], [.. hash]) { Password = salt })
                 : EtcdStatus.UserExists,
             new AuthUserAddResponse { Header = headers.At(0) });
@@ -69,7 +69,7 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
 
     /// <summary>Returns a user's roles.</summary>
     public async ValueTask<Reply> GetAsync(EtcdCall call, AuthUserGetRequest request) =>
-        (call.Caller?.Name == request.Name ? null : call.Refuse(Right.Admin)) ?? await rows.ReadAsync(call, view =>
+        (call.Caller?.Name == request.Name ? null : call.CheckRight(Right.Admin)) ?? await rows.ReadAsync(call, view =>
             TokenRow.Find(view, request.Name) is { } user
                 ? Reply.Of(new AuthUserGetResponse { Header = headers.At(0), Roles = { RolesOf(user, view) } })
                 : EtcdStatus.UserNotFound);
@@ -96,7 +96,7 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             return request.HashedPassword.Length > 0 ? _hashed : _empty;
         }
 
-        var (hash, salt) = await api.Passwords.KeepAsync(request.Password, call.Deadline.Token);
+        var (hash, salt) = await api.Passwords.HashAsync(request.Password, call.Deadline.Token);
         return await EditAsync(
             call,
             request.Name,
@@ -106,7 +106,7 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
 
     /// <summary>Grants a role to a token.</summary>
     public ValueTask<Reply> GrantAsync(EtcdCall call, AuthUserGrantRoleRequest request) => EditAsync(
-        call, request.User, (view, user) => RefuseLonger(call, user) ?? Grant(user, request.Role, view),
+        call, request.User, (view, user) => CheckLifetime(call, user) ?? Grant(user, request.Role, view),
         new AuthUserGrantRoleResponse { Header = headers.At(0) });
 
     /// <summary>Revokes a role from a token.</summary>
@@ -114,21 +114,21 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
         call, request.Name, (_, user) => Revoke(user, request.Role),
         new AuthUserRevokeRoleResponse { Header = headers.At(0) });
 
-    private static EtcdStatus? RefuseLonger(EtcdCall call, TokenRow user) =>
-        EtcdRefusals.OfAny(call.Caller?.RequireNoLonger(user));
+    private static EtcdStatus? CheckLifetime(EtcdCall call, TokenRow user) =>
+        EtcdRejections.OfAny(call.Caller?.RequireNoLaterExpiry(user));
 
-    private static RowEdit Store(EtcdCall call, TokenRow user) => RefuseLonger(call, user) ?? RowEdit.Of(user);
+    private static RowEdit Store(EtcdCall call, TokenRow user) => CheckLifetime(call, user) ?? RowEdit.Of(user);
 
     private static IEnumerable<string> RolesOf(TokenRow user, IRowReader view)
     {
         var defined = user.RolesIn(view).Select(static role => role.Name).ToList();
-        var own = Rights.Text(user.Right);
-        if (user.Right == Right.Admin && RoleRow.Find(view, own) is not null)
+        var builtIn = Rights.Text(user.Right);
+        if (user.Right == Right.Admin && RoleRow.Find(view, builtIn) is not null)
         {
-            own = AccessRows.Root;
+            builtIn = AccessRows.Root;
         }
 
-        return (user.Right == Right.Monitor && defined.Count > 0 ? defined : defined.Append(own)).Distinct().Order(
+        return (user.Right == Right.Monitor && defined.Count > 0 ? defined : defined.Append(builtIn)).Distinct().Order(
             StringComparer.Ordinal);
     }
 
@@ -136,15 +136,15 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
     {
         if (RoleRow.Find(view, role) is { } defined)
         {
-            var roles = user.Roles.RemoveAll(held => held.Name == role).Add(new RoleGrant(role, defined.Created));
-            return user.Right == Right.Site || roles.Length > RoleGrant.Most
+            var roles = user.Roles.RemoveAll(existing => existing.Name == role).Add(new RoleGrant(role, defined.Created));
+            return user.Right == Right.Site || roles.Length > RoleGrant.MaxPerToken
                 ? new EtcdStatus(
                     StatusCode.FailedPrecondition,
-                    $"raftcluster: a user has at most {RoleGrant.Most} roles, and the token of a site has none")
+                    $"raftcluster: a user has at most {RoleGrant.MaxPerToken} roles, and the token of a site has none")
                 : RowEdit.Of(user with { Roles = roles });
         }
 
-        if (AccessRows.FixedRightOf(role) is not { } right)
+        if (AccessRows.BuiltInRightOf(role) is not { } right)
         {
             return EtcdStatus.RoleNotFound;
         }
@@ -164,8 +164,8 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
     private static RowEdit Revoke(TokenRow user, string role)
     {
         // One name may mean both a defined role and the built-in one. The user loses both.
-        var rest = user with { Roles = user.Roles.RemoveAll(held => held.Name == role) };
-        if (user.Right == AccessRows.FixedRightOf(role))
+        var rest = user with { Roles = user.Roles.RemoveAll(existing => existing.Name == role) };
+        if (user.Right == AccessRows.BuiltInRightOf(role))
         {
             // Keep the token's key restrictions, or the next built-in role would apply to all rows.
             return RowEdit.Of(rest with { Right = Right.Monitor });
@@ -176,12 +176,12 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
 
     /// <summary>Edits an existing token, and drops its grants of roles that were deleted.</summary>
     private ValueTask<Reply> EditAsync(
-        EtcdCall call, string name, Func<IRowReader, TokenRow, RowEdit> edit, IMessage answer) => rows.EditAsync(
+        EtcdCall call, string name, Func<IRowReader, TokenRow, RowEdit> edit, IMessage response) => rows.EditAsync(
         call,
         SystemTables.Tokens,
         name,
         (view, _) => TokenRow.Find(view, name) is { } user
             ? edit(view, user with { Roles = user.RolesIn(view) })
             : EtcdStatus.UserNotFound,
-        answer);
+        response);
 }

@@ -16,7 +16,7 @@ namespace RaftCluster.Node.Features.Etcd.Elections;
 internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
 {
     /// <summary>One read caches this many claims per waiter, so the waiters' budget bounds that memory too.</summary>
-    private const int KeptForEach = 8;
+    private const int CachedPerWaiter = 8;
 
     private static readonly Comparer<Entry> _byAge = Comparer<Entry>.Create(static (left, right) =>
         left.Created != right.Created
@@ -24,7 +24,7 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
             : left.Key.Span.SequenceCompareTo(right.Key.Span));
 
     private readonly Lock _gate = new();
-    private readonly Dictionary<ByteString, Line> _lines = [];
+    private readonly Dictionary<ByteString, WaitQueue> _queues = [];
     private long _rowsRead;
 
     /// <summary>How many rows the range reads have scanned.</summary>
@@ -34,80 +34,80 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
     /// <param name="prefix">What the keys of all claims to the name begin with.</param>
     /// <param name="key">The waiter's claim.</param>
     /// <param name="created">The revision that created it.</param>
-    public Place Join(ByteString prefix, ByteString key, long created)
+    public Waiter Join(ByteString prefix, ByteString key, long created)
     {
         lock (_gate)
         {
-            if (!_lines.TryGetValue(prefix, out var line))
+            if (!_queues.TryGetValue(prefix, out var queue))
             {
-                _lines[prefix] = line = new Line(prefix);
+                _queues[prefix] = queue = new WaitQueue(prefix);
             }
 
             var own = new Entry(created, key);
-            line.Known.Add(own);
-            line.Waiters++;
-            return new Place(this, line, own);
+            queue.Known.Add(own);
+            queue.Waiters++;
+            return new Waiter(this, queue, own);
         }
     }
 
-    private static bool IsIn(IRowReader view, Entry claim) =>
+    private static bool ExistsIn(IRowReader view, Entry claim) =>
         view.Get(TableNames.KeyValue, claim.Key.Span, view.Position.Revision)?.Created == claim.Created;
 
-    private void Leave(Line line)
+    private void Leave(WaitQueue queue)
     {
         lock (_gate)
         {
-            if (--line.Waiters == 0)
+            if (--queue.Waiters == 0)
             {
-                _lines.Remove(line.Prefix);
+                _queues.Remove(queue.Prefix);
             }
         }
     }
 
-    private async ValueTask<Standing> LookAsync(Line line, Entry own, CancellationToken aborted)
+    private async ValueTask<Standing> GetPositionAsync(WaitQueue queue, Entry own, CancellationToken aborted)
     {
         while (true)
         {
             aborted.ThrowIfCancellationRequested();
-            Entry? before;
+            Entry? predecessor;
             bool isComplete;
             lock (_gate)
             {
-                var older = line.Known.GetViewBetween(
+                var older = queue.Known.GetViewBetween(
                     new Entry(long.MinValue, ByteString.Empty), new Entry(own.Created, ByteString.Empty));
-                before = older.Max;
-isComplete = own.Created <= line.CompleteUpTo;
+                predecessor = older.Max;
+isComplete = own.Created <= queue.CompleteUpTo;
             }
 
             // Open the view after reading the cache, so that it includes everything that other waiters have seen.
             using var view = read();
-            if (!IsIn(view, own))
+            if (!ExistsIn(view, own))
             {
-                Forget(line, own);
-                return new Standing(null, IsThere: false, view.Position.Revision);
+                Forget(queue, own);
+                return new Standing(null, Exists: false, view.Position.Revision);
             }
 
-            if (before is null ? isComplete : IsIn(view, before))
+            if (predecessor is null ? isComplete : ExistsIn(view, predecessor))
             {
-                return new Standing(before?.Key, IsThere: true, view.Position.Revision);
+                return new Standing(predecessor?.Key, Exists: true, view.Position.Revision);
             }
 
-            if (before is null)
+            if (predecessor is null)
             {
-                await ReadAsync(view, line, own, aborted);
+                await ReadAsync(view, queue, own, aborted);
             }
             else
             {
-                Forget(line, before);
+                Forget(queue, predecessor);
             }
         }
     }
 
-    private void Forget(Line line, Entry gone)
+    private void Forget(WaitQueue queue, Entry gone)
     {
         lock (_gate)
         {
-            line.Known.Remove(gone);
+            queue.Known.Remove(gone);
         }
     }
 
@@ -115,24 +115,24 @@ isComplete = own.Created <= line.CompleteUpTo;
     /// Reads the range, and caches the claim directly before the waiter's. If there is none, it caches the next claims
     /// in order.
     /// </summary>
-    private async ValueTask ReadAsync(IRowReader view, Line line, Entry own, CancellationToken aborted)
+    private async ValueTask ReadAsync(IRowReader view, WaitQueue queue, Entry own, CancellationToken aborted)
     {
         var upTo = view.Position.Revision;
-var most = KeptForEach * line.Waiters;
+var max = CachedPerWaiter * queue.Waiters;
         var newestFirst = new PriorityQueue<Entry, long>();
         var pace = new Pace(reads);
-        Row? before = null;
-        foreach (var row in view.Range(TableNames.KeyValue, KeyRange.Prefix(line.Prefix.Memory), upTo))
+        Row? predecessor = null;
+        foreach (var row in view.Range(TableNames.KeyValue, KeyRange.Prefix(queue.Prefix.Memory), upTo))
         {
             Interlocked.Increment(ref _rowsRead);
             if (row.Created < own.Created)
             {
-                before = row.Created > (before?.Created ?? 0) ? row : before;
+                predecessor = row.Created > (predecessor?.Created ?? 0) ? row : predecessor;
             }
-            else if (row.Created > own.Created && row.Created <= upTo && before is null)
+            else if (row.Created > own.Created && row.Created <= upTo && predecessor is null)
             {
                 newestFirst.Enqueue(EntryOf(row), -row.Created);
-                upTo = newestFirst.Count > most ? Math.Min(upTo, newestFirst.Dequeue().Created - 1) : upTo;
+                upTo = newestFirst.Count > max ? Math.Min(upTo, newestFirst.Dequeue().Created - 1) : upTo;
             }
             else if (row.Created == own.Created && !row.Key.Span.SequenceEqual(own.Key.Span))
             {
@@ -140,52 +140,52 @@ var most = KeptForEach * line.Waiters;
                 upTo = own.Created;
             }
 
-            if (pace.IsOver)
+            if (pace.ShouldYield)
             {
-                await pace.GoOnAsync(aborted);
+                await pace.YieldAsync(aborted);
             }
         }
 
         await pace.EndAsync();
         lock (_gate)
         {
-            if (before is not null)
+            if (predecessor is not null)
             {
-                line.Known.Add(EntryOf(before));
+                queue.Known.Add(EntryOf(predecessor));
                 return;
             }
 
-            line.Known.UnionWith(newestFirst.UnorderedItems.Select(static item => item.Element));
-            line.CompleteUpTo = Math.Max(line.CompleteUpTo, upTo);
+            queue.Known.UnionWith(newestFirst.UnorderedItems.Select(static item => item.Element));
+            queue.CompleteUpTo = Math.Max(queue.CompleteUpTo, upTo);
         }
     }
 
     private static Entry EntryOf(Row row) => new(row.Created, ByteString.CopyFrom(row.Key.Span));
 
     /// <summary>A waiter's position in the queue.</summary>
-    /// <param name="Before">The key of an older claim; null when there is none.</param>
-    /// <param name="IsThere">Whether the waiter's own claim still exists.</param>
+    /// <param name="Predecessor">The key of an older claim; null when there is none.</param>
+    /// <param name="Exists">Whether the waiter's own claim still exists.</param>
     /// <param name="Revision">The revision at which this was true.</param>
-    internal readonly record struct Standing(ByteString? Before, bool IsThere, long Revision);
+    internal readonly record struct Standing(ByteString? Predecessor, bool Exists, long Revision);
 
     /// <summary>One waiter's registration. Disposing it leaves the queue.</summary>
-    internal sealed class Place(ClaimQueues queues, Line line, Entry own) : IDisposable
+    internal sealed class Waiter(ClaimQueues queues, WaitQueue queue, Entry own) : IDisposable
     {
         /// <summary>
         /// Finds the waiter's position. Claims that this node has not applied yet can only be newer, so they do not
         /// matter.
         /// </summary>
-        public ValueTask<Standing> LookAsync(CancellationToken aborted) => queues.LookAsync(line, own, aborted);
+        public ValueTask<Standing> GetPositionAsync(CancellationToken aborted) => queues.GetPositionAsync(queue, own, aborted);
 
         /// <inheritdoc/>
-        public void Dispose() => queues.Leave(line);
+        public void Dispose() => queues.Leave(queue);
     }
 
     /// <summary>A claim.</summary>
     internal sealed record Entry(long Created, ByteString Key);
 
     /// <summary>The state that the waiters for one name share.</summary>
-    internal sealed class Line(ByteString prefix)
+    internal sealed class WaitQueue(ByteString prefix)
     {
         public ByteString Prefix => prefix;
 

@@ -23,9 +23,9 @@ namespace RaftCluster.Node.Features.Etcd.Elections;
 internal sealed class Claims(NodeServices api, TransactionService transactions, LeaseService leases)
 {
     /// <summary>The TTL in seconds of a lease that is created for such a client, as in etcd.</summary>
-    private const long OwnLease = 60;
+    private const long ImplicitLeaseTtl = 60;
 
-    private static readonly TimeSpan _renewal = TimeSpan.FromSeconds(OwnLease / 3);
+    private static readonly TimeSpan _renewalInterval = TimeSpan.FromSeconds(ImplicitLeaseTtl / 3);
 
     private readonly ClaimQueues _queues = new(api.Session.Read, api.LongReads);
 
@@ -45,20 +45,20 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
     /// <param name="lease">The client's lease; 0 when it has none.</param>
     /// <param name="value">The row's value.</param>
     /// <returns>The claim, which now holds the name; or the rejection.</returns>
-    public async ValueTask<(Claim? Claim, EtcdStatus? Refusal)> HoldAsync(EtcdCall call, ByteString name, long lease, ByteString value)
+    public async ValueTask<(Claim? Claim, EtcdStatus? Refusal)> AcquireAsync(EtcdCall call, ByteString name, long lease, ByteString value)
     {
         call.Aborted.ThrowIfCancellationRequested();
-        if (RefuseWait(call, name) is { } denied)
+        if (CheckWaitAccess(call, name) is { } denied)
         {
             return (null, denied);
         }
 
-        var own = lease == 0;
-        if (own)
+        var isImplicitLease = lease == 0;
+        if (isImplicitLease)
         {
-            var grant = new LeaseGrantRequest { TTL = OwnLease };
+            var grant = new LeaseGrantRequest { TTL = ImplicitLeaseTtl };
             var reply = await call.StepAsync(
-                step => leases.GrantAsync(step.Asking(LeaseService.Grant, grant), grant), outlivesClient: true);
+                step => leases.GrantAsync(step.ForwardAs(LeaseService.Grant, grant), grant), outlivesClient: true);
             if (reply.Message is not LeaseGrantResponse granted)
             {
                 return (null, reply.Status);
@@ -71,17 +71,17 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         var holds = false;
         try
         {
-            (claim, var refusal) = await EnterAsync(call, name, lease, value);
-            refusal ??= await WaitAsync(call, claim!, own) ?? CheckToken(call, claim!);
+            (claim, var rejection) = await EnterAsync(call, name, lease, value);
+            rejection ??= await WaitAsync(call, claim!, isImplicitLease) ?? CheckToken(call, claim!);
             call.Aborted.ThrowIfCancellationRequested();
-            holds = refusal is null;
-            return (holds ? claim : null, refusal);
+            holds = rejection is null;
+            return (holds ? claim : null, rejection);
         }
         finally
         {
             if (!holds)
             {
-                await LeaveAsync(call, claim, own ? lease : 0);
+                await LeaveAsync(call, claim, isImplicitLease ? lease : 0);
             }
         }
     }
@@ -93,9 +93,9 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
     public async ValueTask<(TxnResponse? Answer, EtcdStatus? Refusal)> TransactAsync(EtcdCall call, TxnRequest request)
     {
         var reply = await call.StepAsync(
-            step => transactions.TransactAsync(step.Asking(TransactionService.Method, request), request),
+            step => transactions.TransactAsync(step.ForwardAs(TransactionService.Method, request), request),
             outlivesClient: true);
-        return reply.Message is TxnResponse answer ? (answer, null) : (null, reply.Status);
+        return reply.Message is TxnResponse response ? (response, null) : (null, reply.Status);
     }
 
     /// <summary>Builds a transaction that runs an operation only if the claim still exists.</summary>
@@ -110,21 +110,21 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         new() { RequestPut = new PutRequest { Key = key, Lease = lease, Value = value } };
 
     /// <summary>Waiting reveals whether others have claims, so it needs the right to read all of them.</summary>
-    private static EtcdStatus? RefuseWait(EtcdCall call, ByteString name) =>
-        call.RefuseRead(KeyRange.Prefix((byte[])[.. name.Span, (byte)'/']));
+    private static EtcdStatus? CheckWaitAccess(EtcdCall call, ByteString name) =>
+        call.CheckRead(KeyRange.Prefix((byte[])[.. name.Span, (byte)'/']));
 
     /// <summary>
     /// Checks the caller's token again, because it may have expired or lost its rights during the wait.
     /// </summary>
     private static EtcdStatus? CheckToken(EtcdCall call, Claim claim)
     {
-        if (!call.TryRenew(out var now))
+        if (!call.TryRefreshCaller(out var now))
         {
             return EtcdStatus.InvalidToken;
         }
 
         var key = TouchedKeys.Row(TableNames.KeyValue, claim.Key.Memory, writes: true);
-        return EtcdRefusals.OfAny(now?.Require(key));
+        return EtcdRejections.OfAny(now?.Require(key));
     }
 
     private async ValueTask<(Claim? Claim, EtcdStatus? Refusal)> EnterAsync(EtcdCall call, ByteString name, long lease, ByteString value)
@@ -132,29 +132,29 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         var key = ByteString.CopyFrom([.. name.Span, (byte)'/', .. Encoding.ASCII.GetBytes(lease.ToString("x", CultureInfo.InvariantCulture))]);
         var request = IfHeld(key, 0, Put(key, lease, value));
         request.Failure.Add(new RequestOp { RequestRange = new RangeRequest { Key = key } });
-        var (answer, refusal) = await TransactAsync(call, request);
-        if (answer is null)
+        var (response, rejection) = await TransactAsync(call, request);
+        if (response is null)
         {
-            return (null, refusal);
+            return (null, rejection);
         }
 
-        if (answer.Succeeded)
+        if (response.Succeeded)
         {
-            return (new Claim(key, lease, answer.Header.Revision, answer.Header), null);
+            return (new Claim(key, lease, response.Header.Revision, response.Header), null);
         }
 
         // This lease already has a claim. A client that retries keeps its position.
-        var row = answer.Responses[0].ResponseRange.Kvs[0];
+        var row = response.Responses[0].ResponseRange.Kvs[0];
         if (row.Value != value)
         {
-            (answer, refusal) = await TransactAsync(call, IfHeld(key, row.CreateRevision, Put(key, lease, value)));
-            if (answer is not { Succeeded: true })
+            (response, rejection) = await TransactAsync(call, IfHeld(key, row.CreateRevision, Put(key, lease, value)));
+            if (response is not { Succeeded: true })
             {
-                return (null, refusal ?? EtcdStatus.ClaimLost);
+                return (null, rejection ?? EtcdStatus.ClaimLost);
             }
         }
 
-        return (new Claim(key, lease, row.CreateRevision, answer.Header), null);
+        return (new Claim(key, lease, row.CreateRevision, response.Header), null);
     }
 
     /// <summary>Waits until no claim is older.</summary>
@@ -163,16 +163,16 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         var length = claim.Key.Span.LastIndexOf((byte)'/') + 1;
         _ = await api.Session.WaitForAsync(claim.Header.Revision, call.Aborted);
         call.Aborted.ThrowIfCancellationRequested();
-        using var place = _queues.Join(ByteString.CopyFrom(claim.Key.Span[..length]), claim.Key, claim.Created);
+        using var waiter = _queues.Join(ByteString.CopyFrom(claim.Key.Span[..length]), claim.Key, claim.Created);
         while (true)
         {
-            var (before, isThere, revision) = await place.LookAsync(call.Aborted);
-            if (!isThere)
+            var (predecessor, exists, revision) = await waiter.GetPositionAsync(call.Aborted);
+            if (!exists)
             {
                 return EtcdStatus.ClaimLost;
             }
 
-            if (before is null)
+            if (predecessor is null)
             {
                 claim.Header.Revision = revision;
                 return null;
@@ -180,10 +180,10 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
 
             using var gone = new ChangeWaiter(
                 api.Feeds,
-                new WatchCreateRequest { Key = before, Filters = { WatchCreateRequest.Types.FilterType.Noput } },
+                new WatchCreateRequest { Key = predecessor, Filters = { WatchCreateRequest.Types.FilterType.Noput } },
                 revision + 1);
             var next = gone.NextAsync(call.Aborted).AsTask();
-            while (renews && await Task.WhenAny(next, Task.Delay(_renewal, api.Time, call.Aborted)) != next)
+            while (renews && await Task.WhenAny(next, Task.Delay(_renewalInterval, api.Time, call.Aborted)) != next)
             {
                 await leases.RenewAsync(call, new LeaseKeepAliveRequest { ID = claim.Lease });
             }
@@ -196,22 +196,22 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         }
     }
 
-    private async ValueTask LeaveAsync(EtcdCall call, Claim? claim, long ownLease)
+    private async ValueTask LeaveAsync(EtcdCall call, Claim? claim, long implicitLease)
     {
         if (claim is not null)
         {
             var delete = IfHeld(claim.Key, claim.Created,
                 new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = claim.Key } });
             await call.StepAsync(
-                step => transactions.TransactAsync(step.Asking(TransactionService.Method, delete), delete),
+                step => transactions.TransactAsync(step.ForwardAs(TransactionService.Method, delete), delete),
                 outlivesClient: true);
         }
 
-        if (ownLease != 0)
+        if (implicitLease != 0)
         {
-            var revoke = new LeaseRevokeRequest { ID = ownLease };
+            var revoke = new LeaseRevokeRequest { ID = implicitLease };
             await call.StepAsync(
-                step => leases.RevokeAsync(step.Asking(LeaseService.Revoke, revoke), revoke), outlivesClient: true);
+                step => leases.RevokeAsync(step.ForwardAs(LeaseService.Revoke, revoke), revoke), outlivesClient: true);
         }
     }
 }

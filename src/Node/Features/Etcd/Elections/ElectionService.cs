@@ -20,8 +20,8 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
     /// <summary>Waits to be elected.</summary>
     public async ValueTask<Reply> CampaignAsync(EtcdCall call, CampaignRequest request)
     {
-        var (claim, refusal) = await claims.HoldAsync(call, request.Name, request.Lease, request.Value);
-        return claim is null ? refusal! : Reply.Of(new CampaignResponse
+        var (claim, rejection) = await claims.AcquireAsync(call, request.Name, request.Lease, request.Value);
+        return claim is null ? rejection! : Reply.Of(new CampaignResponse
         {
             Header = claim.Header,
             Leader = new LeaderKey { Name = request.Name, Key = claim.Key, Rev = claim.Created, Lease = claim.Lease },
@@ -36,15 +36,15 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
             return EtcdStatus.LeaderMissing;
         }
 
-        var (answer, refusal) = await claims.TransactAsync(call, Claims.IfHeld(leader.Key, leader.Rev, Claims.Put(leader.Key, leader.Lease, request.Value)));
-        if (answer is null)
+        var (response, rejection) = await claims.TransactAsync(call, Claims.IfHeld(leader.Key, leader.Rev, Claims.Put(leader.Key, leader.Lease, request.Value)));
+        if (response is null)
 {
-return refusal!;
+return rejection!;
 }
 
-if (answer.Succeeded)
+if (response.Succeeded)
 {
-return Reply.Of(new ProclaimResponse { Header = answer.Header });
+return Reply.Of(new ProclaimResponse { Header = response.Header });
 }
 
 return EtcdStatus.NotElected;
@@ -58,48 +58,48 @@ return EtcdStatus.NotElected;
             return EtcdStatus.LeaderMissing;
         }
 
-        var (answer, refusal) = await claims.TransactAsync(
+        var (response, rejection) = await claims.TransactAsync(
             call, Claims.IfHeld(leader.Key, leader.Rev, new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = leader.Key } }));
-        return answer is null ? refusal! : Reply.Of(new ResignResponse { Header = answer.Header });
+        return response is null ? rejection! : Reply.Of(new ResignResponse { Header = response.Header });
     }
 
     /// <summary>Returns the current leader.</summary>
     public async ValueTask<Reply> LeaderAsync(EtcdCall call, LeaderRequest request)
     {
-        var (answer, refusal) = await FindAsync(call, request);
-        if (answer is null)
+        var (response, rejection) = await FindAsync(call, request);
+        if (response is null)
 {
-return refusal!;
+return rejection!;
 }
 
-if (answer.Kv is null)
+if (response.Kv is null)
 {
 return EtcdStatus.NobodyElected;
 }
 
-return Reply.Of(answer);
+return Reply.Of(response);
     }
 
     /// <summary>Streams each new leader, and each new value of it, until the client leaves.</summary>
     public async ValueTask<EtcdStatus> ObserveAsync(EtcdCall call, IEtcdStream stream)
     {
-        var (request, fault) = await stream.ReadAsync(LeaderRequest.Parser, call.Aborted);
+        var (request, error) = await stream.ReadAsync(LeaderRequest.Parser, call.Aborted);
         if (request is null)
         {
-            return fault ?? EtcdStatus.NoMessage;
+            return error ?? EtcdStatus.NoMessage;
         }
 
         var budget = call.NewBudget();
-        await using var clock = stream.AbortWhenStalled(api.Time);
+        await using var stallTimer = stream.AbortWhenStalled(api.Time);
         try
         {
             while (!api.Feeds.IsStopping)
             {
-                var (key, revision, refusal) = await TellLeaderAsync(call, stream, request, budget);
-                refusal ??= key is null ? null : await FollowAsync(call, stream, key, revision, budget);
-                if (refusal is not null)
+                var (key, revision, rejection) = await SendCurrentLeaderAsync(call, stream, request, budget);
+                rejection ??= key is null ? null : await FollowAsync(call, stream, key, revision, budget);
+                if (rejection is not null)
                 {
-                    return refusal;
+                    return rejection;
                 }
 
                 budget.Release();
@@ -119,21 +119,21 @@ return Reply.Of(answer);
     /// <returns>
     /// The leader's key, or null if the caller must search again; or the status that ends the stream.
     /// </returns>
-    private async ValueTask<(ByteString? Key, long Revision, EtcdStatus? Refusal)> TellLeaderAsync(
+    private async ValueTask<(ByteString? Key, long Revision, EtcdStatus? Refusal)> SendCurrentLeaderAsync(
         EtcdCall call, IEtcdStream stream, LeaderRequest request, ResponseMeter budget)
     {
-        var (found, refusal) = await FindAsync(call, request);
+        var (found, rejection) = await FindAsync(call, request);
         if (found is null)
         {
-            return (null, 0, refusal);
+            return (null, 0, rejection);
         }
 
         var row = found.Kv;
 var revision = found.Header.Revision;
         if (row is not null)
         {
-            refusal = budget.Spend(ResponseMeter.SizeOf(row)) ?? await TellAsync(call, stream, row, revision);
-            return (ByteString.CopyFrom(row.Key.Span), revision, refusal);
+            rejection = budget.Charge(ResponseMeter.SizeOf(row)) ?? await SendAsync(call, stream, row, revision);
+            return (ByteString.CopyFrom(row.Key.Span), revision, rejection);
         }
 
         using var first = new ChangeWaiter(api.Feeds, Claims.KeysOf(request.Name), revision + 1, budget);
@@ -144,22 +144,22 @@ var revision = found.Header.Revision;
 
         return row is null
             ? default
-            : (ByteString.CopyFrom(row.Key.Span), row.ModRevision, await TellAsync(call, stream, row, row.ModRevision));
+            : (ByteString.CopyFrom(row.Key.Span), row.ModRevision, await SendAsync(call, stream, row, row.ModRevision));
     }
 
     /// <summary>
     /// Sends the leader's row to an observer, unless the observer's token was revoked or may no longer read it.
     /// </summary>
     /// <returns>The status that ends the stream; null to continue.</returns>
-    private async ValueTask<EtcdStatus?> TellAsync(EtcdCall call, IEtcdStream stream, KeyValue row, long revision)
+    private async ValueTask<EtcdStatus?> SendAsync(EtcdCall call, IEtcdStream stream, KeyValue row, long revision)
     {
-        if (!call.TryRenew(out var now))
+        if (!call.TryRefreshCaller(out var now))
         {
             return EtcdStatus.InvalidToken;
         }
 
         call.Caller = now;
-        if (call.RefuseRead(KeyRanges.Of(row.Key, ByteString.Empty)) is { } denied)
+        if (call.CheckRead(KeyRanges.Of(row.Key, ByteString.Empty)) is { } denied)
         {
             return denied;
         }
@@ -183,9 +183,9 @@ var revision = found.Header.Revision;
                     return null;
                 }
 
-                if (await TellAsync(call, stream, change.Kv, change.Kv.ModRevision) is { } refusal)
+                if (await SendAsync(call, stream, change.Kv, change.Kv.ModRevision) is { } rejection)
                 {
-                    return refusal;
+                    return rejection;
                 }
             }
 

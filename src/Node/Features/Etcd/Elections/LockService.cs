@@ -15,15 +15,15 @@ internal sealed class LockService(Claims claims, KeyValueService rows)
     /// <summary>Waits for a lock.</summary>
     public async ValueTask<Reply> LockAsync(EtcdCall call, LockRequest request)
     {
-        var (claim, refusal) = await claims.HoldAsync(call, request.Name, request.Lease, Google.Protobuf.ByteString.Empty);
-        return claim is null ? refusal! : Reply.Of(new LockResponse { Header = claim.Header, Key = claim.Key });
+        var (claim, rejection) = await claims.AcquireAsync(call, request.Name, request.Lease, Google.Protobuf.ByteString.Empty);
+        return claim is null ? rejection! : Reply.Of(new LockResponse { Header = claim.Header, Key = claim.Key });
     }
 
     /// <summary>Releases a lock.</summary>
     public async ValueTask<Reply> UnlockAsync(EtcdCall call, UnlockRequest request)
     {
         var delete = new DeleteRangeRequest { Key = request.Key };
-        var reply = await rows.DeleteRangeAsync(call.Asking(KeyValueService.Delete, delete), delete);
+        var reply = await rows.DeleteRangeAsync(call.ForwardAs(KeyValueService.Delete, delete), delete);
         return reply.Message is DeleteRangeResponse done ? Reply.Of(new UnlockResponse { Header = done.Header }) : reply;
     }
 }

@@ -27,7 +27,7 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
 
     private static readonly LeaderMethod _keepAlive = new(
         "Lease/LeaseKeepAlive", LeaseKeepAliveResponse.Parser, IsRepeatable: true);
-    private static readonly LeaderMethod _look = new(
+    private static readonly LeaderMethod _timeToLive = new(
         "Lease/LeaseTimeToLive", LeaseTimeToLiveResponse.Parser, IsRepeatable: true);
 
     /// <summary>Creates a lease.</summary>
@@ -38,25 +38,25 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
             return new EtcdStatus(StatusCode.InvalidArgument, "raftcluster: a lease's ID is above 0, or 0 to be given one");
         }
 
-        if (request.TTL > EtcdLimits.LongestLease)
+        if (request.TTL > EtcdLimits.MaxLease)
         {
             return EtcdStatus.TooLongLease;
         }
 
-        if (api.MemoryForWrites.RefuseLease(call) is { } full)
+        if (api.WriteMemoryLimits.RejectLease(call) is { } full)
         {
-            return EtcdRefusals.Of(full);
+            return EtcdRejections.Of(full);
         }
 
-        var ttl = Math.Max(request.TTL, EtcdLimits.ShortestLease);
+        var ttl = Math.Max(request.TTL, EtcdLimits.MinLease);
         var grant = new Operation.GrantLease(ttl * 1000, Owner: null)
         {
-            Id = request.ID > 0 ? request.ID : DrawId(),
+            Id = request.ID > 0 ? request.ID : NewId(),
             IsLarge = true,
-            On = LeaseScopes.OfMaker(call),
+            On = LeaseScopes.DescribeCreator(call),
         };
-        var (outcome, refusal) = await proposals.ProposeAsync(EntryCodec.EncodeTransaction(Transaction.Of(grant)), call);
-        if (refusal == EtcdStatus.NotCapable)
+        var (outcome, rejection) = await proposals.ProposeAsync(EntryCodec.EncodeTransaction(Transaction.Of(grant)), call);
+        if (rejection == EtcdStatus.NotCapable)
         {
             // Members of an earlier version support only leases with an assigned id, no access restrictions and few
             // rows.
@@ -66,34 +66,34 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
             }
 
             grant = new Operation.GrantLease(grant.TtlMs, Owner: null);
-            (outcome, refusal) = await proposals.ProposeAsync(EntryCodec.EncodeTransaction(Transaction.Of(grant)), call);
+            (outcome, rejection) = await proposals.ProposeAsync(EntryCodec.EncodeTransaction(Transaction.Of(grant)), call);
         }
 
         return outcome is Outcome.Transacted { Results: [OperationResult.LeaseGranted granted] }
             ? Reply.Of(new LeaseGrantResponse { Header = headers.At(outcome.Revision), ID = granted.Id, TTL = ttl })
-            : refusal!;
+            : rejection!;
     }
 
     /// <summary>Ends a lease, and removes its rows.</summary>
     public async ValueTask<Reply> RevokeAsync(EtcdCall call, LeaseRevokeRequest request)
     {
-        if (await RefuseAsync(call, LeaseUse.End, request.ID) is { } denied)
+        if (await CheckAccessAsync(call, LeaseUse.End, request.ID) is { } denied)
         {
             return denied;
         }
 
         var end = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([request.ID], Term: 0)));
-        var isLarge = api.MemoryForWrites.IsLarge(api.Store, end);
-        var (outcome, refusal) = await proposals.ProposeAsync(end, call, removesMany: isLarge);
-        if (isLarge && refusal == EtcdStatus.NotCapable)
+        var isLarge = api.WriteMemoryLimits.IsLarge(api.Store, end);
+        var (outcome, rejection) = await proposals.ProposeAsync(end, call, removesMany: isLarge);
+        if (isLarge && rejection == EtcdStatus.NotCapable)
         {
             // A leader of version 0.1.0 accepts proposals, but no forwarded etcd calls.
-            (outcome, refusal) = await proposals.ProposeAsync(end, call);
+            (outcome, rejection) = await proposals.ProposeAsync(end, call);
         }
 
         if (outcome is not Outcome.Transacted { Results: [OperationResult.LeasesEnded ended] })
 {
-return refusal!;
+return rejection!;
 }
 
 if (ended.Leases == 0)
@@ -112,7 +112,7 @@ return Reply.Of(new LeaseRevokeResponse { Header = headers.At(outcome.Revision) 
 var leaderless = TimeSpan.Zero;
 
         // A client that requires a leader must learn in time that it has to switch nodes, even while it sends nothing.
-        await using var clock = call.NeedsLeader ? api.Time.CreateTimer(Look, null, period, period) : null;
+        await using var timer = call.NeedsLeader ? api.Time.CreateTimer(CheckLeader, null, period, period) : null;
         try
         {
             return await RenewEachAsync(call, stream, end.Token);
@@ -122,10 +122,10 @@ var leaderless = TimeSpan.Zero;
             return EtcdStatus.NoLeader;
         }
 
-        void Look(object? state)
+        void CheckLeader(object? state)
         {
             leaderless = api.Consensus.Leadership.Leader is null ? leaderless + period : TimeSpan.Zero;
-            if (leaderless >= EtcdLimits.LongestLeaderless)
+            if (leaderless >= EtcdLimits.MaxLeaderless)
             {
                 end.Cancel();
             }
@@ -136,78 +136,78 @@ var leaderless = TimeSpan.Zero;
     {
         while (true)
         {
-            var (request, fault) = await stream.ReadAsync(LeaseKeepAliveRequest.Parser, end);
+            var (request, error) = await stream.ReadAsync(LeaseKeepAliveRequest.Parser, end);
             if (request is null)
             {
-                return fault ?? EtcdStatus.Ok;
+                return error ?? EtcdStatus.Ok;
             }
 
             var reply = await RenewAsync(call, request);
-            if (reply.Message is not { } answer)
+            if (reply.Message is not { } response)
             {
                 return reply.Status;
             }
 
-            await stream.WriteAsync(answer);
+            await stream.WriteAsync(response);
         }
     }
 
     /// <summary>Keeps one lease alive.</summary>
     public ValueTask<Reply> RenewAsync(EtcdCall call, LeaseKeepAliveRequest request)
     {
-        if (!call.TryRenew(out var now))
+        if (!call.TryRefreshCaller(out var now))
         {
             return new(EtcdStatus.InvalidToken);
         }
 
         call.Caller = now;
-        return call.StepAsync(step => KeepAsync(step.Asking(_keepAlive, request), request.ID));
+        return call.StepAsync(step => RenewOnLeaderAsync(step.ForwardAs(_keepAlive, request), request.ID));
     }
 
     /// <summary>Lists all leases, in the order in which they were made.</summary>
     public async ValueTask<Reply> ListAsync(EtcdCall call, LeaseLeasesRequest request)
     {
-        if ((call.Refuse(Right.Read) ?? await reads.ConfirmAsync(call)) is { } late)
+        if ((call.CheckRight(Right.Read) ?? await reads.ConfirmAsync(call)) is { } error)
         {
-            return late;
+            return error;
         }
 
         using var view = reads.Read();
-        var answer = new LeaseLeasesResponse { Header = headers.At(view.Position.Revision) };
+        var response = new LeaseLeasesResponse { Header = headers.At(view.Position.Revision) };
         var pace = call.BeginRead();
         var found = new List<(long Created, long Id)>();
         foreach (var lease in LeaseRecord.All(view))
         {
             found.Add((lease.Created, lease.Id));
-            if (pace.IsOver)
+            if (pace.ShouldYield)
             {
-                await pace.GoOnAsync(call.Aborted);
+                await pace.YieldAsync(call.Aborted);
             }
         }
 
-        answer.Leases.AddRange(found.Order().Select(static lease => new LeaseStatus { ID = lease.Id }));
+        response.Leases.AddRange(found.Order().Select(static lease => new LeaseStatus { ID = lease.Id }));
         await pace.EndAsync();
-        return call.Budget.Spend(answer.CalculateSize()) ?? Reply.Of(answer);
+        return call.Budget.Charge(response.CalculateSize()) ?? Reply.Of(response);
     }
 
     /// <summary>Returns a lease's remaining TTL, and its keys if they are requested.</summary>
-    public async ValueTask<Reply> LookAsync(EtcdCall call, LeaseTimeToLiveRequest request)
+    public async ValueTask<Reply> TimeToLiveAsync(EtcdCall call, LeaseTimeToLiveRequest request)
     {
         // As in etcd, only the keys need an access check.
-        if (request.Keys && await RefuseAsync(call, LeaseUse.Read, request.ID) is { } denied)
+        if (request.Keys && await CheckAccessAsync(call, LeaseUse.Read, request.ID) is { } denied)
         {
             return denied;
         }
 
-        await api.Session.TellLeaseAsync(call.Asking(_look, request), request.ID, renews: false);
-        var answer = new LeaseTimeToLiveResponse { Header = Header(), ID = request.ID, TTL = -1 };
+        await api.Session.ReportLeaseTimeAsync(call.ForwardAs(_timeToLive, request), request.ID, renews: false);
+        var response = new LeaseTimeToLiveResponse { Header = Header(), ID = request.ID, TTL = -1 };
         if (call.Result is not Result.LeaseKept kept)
         {
-            return IsAbsent(call.Result) ? Reply.Of(answer) : EtcdRefusals.Of(call, call.Result);
+            return IsAbsent(call.Result) ? Reply.Of(response) : EtcdRejections.Of(call, call.Result);
         }
 
-        (answer.TTL, answer.GrantedTTL) = ((long)kept.Remaining.TotalSeconds, Seconds(kept.Ttl));
-        return (request.Keys ? AddKeys(call, answer) : null) ?? Reply.Of(answer);
+        (response.TTL, response.GrantedTTL) = ((long)kept.Remaining.TotalSeconds, Seconds(kept.Ttl));
+        return (request.Keys ? AddKeys(call, response) : null) ?? Reply.Of(response);
     }
 
     /// <summary>
@@ -215,21 +215,21 @@ var leaderless = TimeSpan.Zero;
     /// old address, so ids must not repeat. They are above every revision, and below 2^53 because the HTTP API returns
     /// them as JSON numbers.
     /// </summary>
-    private static long DrawId() => Random.Shared.NextInt64(1L << 52, 1L << 53);
+    private static long NewId() => Random.Shared.NextInt64(1L << 52, 1L << 53);
 
     private static bool IsAbsent(Result? result) => result is Result.Refused { Problem.Code: ProblemCode.LeaseAbsent };
 
-    private async ValueTask<Reply> KeepAsync(EtcdCall call, long id)
+    private async ValueTask<Reply> RenewOnLeaderAsync(EtcdCall call, long id)
     {
-        if (await RefuseAsync(call, LeaseUse.Renew, id) is { } denied)
+        if (await CheckAccessAsync(call, LeaseUse.Renew, id) is { } denied)
         {
             return denied;
         }
 
-        await api.Session.TellLeaseAsync(call, id, renews: true);
+        await api.Session.ReportLeaseTimeAsync(call, id, renews: true);
         if (call.Result is not Result.LeaseKept && !IsAbsent(call.Result))
         {
-            return EtcdRefusals.Of(call, call.Result);
+            return EtcdRejections.Of(call, call.Result);
         }
 
         // A TTL of 0 tells the client that the lease has ended.
@@ -237,18 +237,18 @@ var leaderless = TimeSpan.Zero;
         return Reply.Of(new LeaseKeepAliveResponse { Header = Header(), ID = id, TTL = ttl });
     }
 
-    private EtcdStatus? AddKeys(EtcdCall call, LeaseTimeToLiveResponse answer)
+    private EtcdStatus? AddKeys(EtcdCall call, LeaseTimeToLiveResponse response)
     {
         using var view = reads.Read();
-        foreach (var row in view.RowsOfLease(answer.ID)
-            .Where(row => row.Table == TableNames.KeyValue && RequestAccess.ShowsOfLease(call, row)))
+        foreach (var row in view.RowsOfLease(response.ID)
+            .Where(row => row.Table == TableNames.KeyValue && RequestAccess.MayListLeaseRow(call, row)))
         {
-            if (call.Budget.Spend(ResponseMeter.RowCost + row.Key.Length) is { } refusal)
+            if (call.Budget.Charge(ResponseMeter.RowCost + row.Key.Length) is { } rejection)
             {
-                return refusal;
+                return rejection;
             }
 
-            answer.Keys.Add(UnsafeByteOperations.UnsafeWrap(row.Key));
+            response.Keys.Add(UnsafeByteOperations.UnsafeWrap(row.Key));
         }
 
         return null;
@@ -256,17 +256,17 @@ var leaderless = TimeSpan.Zero;
 
     private ResponseHeader Header() => headers.At(api.Store.Applied.Revision);
 
-    private static long Seconds(TimeSpan term) => (long)Math.Ceiling(term.TotalSeconds);
+    private static long Seconds(TimeSpan ttl) => (long)Math.Ceiling(ttl.TotalSeconds);
 
     /// <summary>
     /// Why the caller may not use a lease; null if it may. If the lease has other callers' rows, it would keep alive or
     /// remove rows that are not its own.
     /// </summary>
-    private async ValueTask<EtcdStatus?> RefuseAsync(EtcdCall call, LeaseUse use, long id)
+    private async ValueTask<EtcdStatus?> CheckAccessAsync(EtcdCall call, LeaseUse use, long id)
     {
         // A lagging node can't tell whose lease it is, so catch up first.
-        var late = call.Caller is { HasLimits: true } ? await reads.ConfirmAsync(call) : null;
-        return late ?? EtcdRefusals.OfAny(
-            use == LeaseUse.End ? RequestAccess.OfLeaseEnd(call, id) : RequestAccess.OfLeaseUse(call, use, id));
+        var error = call.Caller is { HasLimits: true } ? await reads.ConfirmAsync(call) : null;
+        return error ?? EtcdRejections.OfAny(
+            use == LeaseUse.End ? RequestAccess.CheckLeaseEnd(call, id) : RequestAccess.CheckLeaseUse(call, use, id));
     }
 }

@@ -9,13 +9,13 @@ namespace RaftCluster.Node.Features.Etcd;
 /// Counts and times the calls of etcd's clients, by method and status. The meters are in an array, indexed by the
 /// method's number.
 /// </summary>
-internal sealed class EtcdMeters(Sheet sheet) : ICollector
+internal sealed class EtcdMeters(MetricsWriter writer) : ICollector
 {
     private readonly Meter?[] _meters = new Meter?[EtcdCallSeries.Methods];
     private int _watches;
 
     /// <summary>Records the same measurements under etcd's metric names; null without <c>--etcd-metrics</c>.</summary>
-    public EtcdSeriesMeters? Also { get; set; }
+    public EtcdSeriesMeters? EtcdNamed { get; set; }
 
     /// <summary>How many watches there are.</summary>
     public int Watches => Volatile.Read(ref _watches);
@@ -26,7 +26,7 @@ internal sealed class EtcdMeters(Sheet sheet) : ICollector
         if (method.IsStream)
         {
             Interlocked.Increment(ref MeterOf(method).Streams);
-            Also?.Begin(method);
+            EtcdNamed?.Begin(method);
         }
     }
 
@@ -45,36 +45,36 @@ internal sealed class EtcdMeters(Sheet sheet) : ICollector
         var meter = MeterOf(method);
         meter.Counter(code).Inc();
         HttpMeters.Observe(meter.Duration, took, traceParent);
-        Also?.End(method, code, took);
+        EtcdNamed?.End(method, code, took);
     }
 
     /// <summary>Changes the number of watches. The count may be negative.</summary>
     public void AddWatches(int count) => Interlocked.Add(ref _watches, count);
 
     /// <inheritdoc/>
-    public ValueTask CollectAsync(Sheet sheet, CancellationToken cancellation)
+    public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
-        sheet.Set(EtcdCallSeries.Watches, Watches);
+        writer.Set(EtcdCallSeries.Watches, Watches);
         foreach (var meter in _meters.Skip(1))
         {
             if (meter is { Duration: null })
             {
-                sheet.Set(EtcdCallSeries.Streams, Volatile.Read(ref meter.Streams), meter.Method);
+                writer.Set(EtcdCallSeries.Streams, Volatile.Read(ref meter.Streams), meter.Method);
             }
         }
 
         return default;
     }
 
-    private Meter MeterOf(RpcMethod method) => Volatile.Read(ref _meters[method.Number]) ?? Make(method);
+    private Meter MeterOf(RpcMethod method) => Volatile.Read(ref _meters[method.Number]) ?? CreateMeter(method);
 
-    private Meter Make(RpcMethod method)
+    private Meter CreateMeter(RpcMethod method)
     {
-        var meter = new Meter(sheet, method);
+        var meter = new Meter(writer, method);
         return Interlocked.CompareExchange(ref _meters[method.Number], meter, null) ?? meter;
     }
 
-    private sealed class Meter(Sheet sheet, RpcMethod method)
+    private sealed class Meter(MetricsWriter writer, RpcMethod method)
     {
         private readonly ICounter?[] _codes = new ICounter?[17];
 
@@ -85,10 +85,10 @@ internal sealed class EtcdMeters(Sheet sheet) : ICollector
 
         /// <summary>The latency histogram; null for streams.</summary>
         public IHistogram? Duration { get; } =
-            method.IsStream ? null : sheet.Histogram(EtcdCallSeries.Duration, method.Name);
+            method.IsStream ? null : writer.Histogram(EtcdCallSeries.Duration, method.Name);
 
         public ICounter Counter(StatusCode code) =>
-            Volatile.Read(ref _codes[(int)code]) ?? (_codes[(int)code] = sheet.Counter(
+            Volatile.Read(ref _codes[(int)code]) ?? (_codes[(int)code] = writer.Counter(
                 EtcdCallSeries.Requests, method.Name, code == StatusCode.Ok ? "OK" : code.ToString()));
     }
 }

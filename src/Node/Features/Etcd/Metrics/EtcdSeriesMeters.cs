@@ -8,23 +8,23 @@ namespace RaftCluster.Node.Features.Etcd;
 /// <summary>
 /// Records those of the <see cref="EtcdSeries"/> that are measured when an event happens, rather than at a scrape.
 /// </summary>
-/// <param name="sheet">The writer for these series.</param>
+/// <param name="writer">The writer for these series.</param>
 /// <param name="idOf">The label of a member.</param>
-internal sealed class EtcdSeriesMeters(Sheet sheet, Func<string, string> idOf) : IConsensusObserver
+internal sealed class EtcdSeriesMeters(MetricsWriter writer, Func<string, string> idOf) : IConsensusObserver
 {
-    private readonly IHistogram _syncs = sheet.Histogram(EtcdSeries.Syncs);
-    private readonly IHistogram _commits = sheet.Histogram(EtcdSeries.Commits);
+    private readonly IHistogram _syncs = writer.Histogram(EtcdSeries.Syncs);
+    private readonly IHistogram _commits = writer.Histogram(EtcdSeries.Commits);
     private readonly ConcurrentDictionary<RpcMethod, Meter> _methods = new();
 
     /// <summary>The log was synced.</summary>
-    public void Synced(TimeSpan took) => _syncs.Observe(took.TotalSeconds);
+    public void RecordSync(TimeSpan took) => _syncs.Observe(took.TotalSeconds);
 
     /// <summary>An entry was applied.</summary>
-    public void Applied(TimeSpan took) => _commits.Observe(took.TotalSeconds);
+    public void RecordApply(TimeSpan took) => _commits.Observe(took.TotalSeconds);
 
     /// <summary>A member responded to a heartbeat.</summary>
-    public void Answered(string member, TimeSpan took) =>
-        sheet.Histogram(EtcdSeries.RoundTrips, idOf(member)).Observe(took.TotalSeconds);
+    public void RecordRoundTrip(string member, TimeSpan took) =>
+        writer.Histogram(EtcdSeries.RoundTrips, idOf(member)).Observe(took.TotalSeconds);
 
     /// <summary>A stream began.</summary>
     public void Begin(RpcMethod method) => MeterOf(method).Started.Inc();
@@ -67,18 +67,18 @@ internal sealed class EtcdSeriesMeters(Sheet sheet, Func<string, string> idOf) :
     }
 
     private Meter MeterOf(RpcMethod method) =>
-        _methods.GetOrAdd(method, static (method, sheet) => new Meter(sheet, LabelsOf(method), method.IsStream), sheet);
+        _methods.GetOrAdd(method, static (method, writer) => new Meter(writer, LabelsOf(method), method.IsStream), writer);
 
-    private sealed class Meter(Sheet sheet, string[] labels, bool isStream)
+    private sealed class Meter(MetricsWriter writer, string[] labels, bool isStream)
     {
         private readonly ICounter?[] _codes = new ICounter?[17];
 
-        public ICounter Started { get; } = sheet.Counter(EtcdSeries.Started, labels);
+        public ICounter Started { get; } = writer.Counter(EtcdSeries.Started, labels);
 
-        public IHistogram? Handling { get; } = isStream ? null : sheet.Histogram(EtcdSeries.Handling, labels);
+        public IHistogram? Handling { get; } = isStream ? null : writer.Histogram(EtcdSeries.Handling, labels);
 
         public ICounter Handled(StatusCode code) =>
-            _codes[(int)code] ??= sheet.Counter(
+            _codes[(int)code] ??= writer.Counter(
                 EtcdSeries.Handled, [.. labels, code == StatusCode.Ok ? "OK" : code.ToString()]);
     }
 }

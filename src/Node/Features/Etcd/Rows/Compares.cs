@@ -54,7 +54,7 @@ internal static class Compares
     {
         if (pace.IsLate)
         {
-            await pace.GoOnAsync(aborted);
+            await pace.YieldAsync(aborted);
         }
 
         var revision = rows.Position.Revision;
@@ -72,9 +72,9 @@ internal static class Compares
                 return false;
             }
 
-            if (pace.IsOver)
+            if (pace.ShouldYield)
             {
-                await pace.GoOnAsync(row.Key.Length + row.Value.Length, aborted);
+                await pace.YieldAsync(row.Key.Length + row.Value.Length, aborted);
             }
         }
 

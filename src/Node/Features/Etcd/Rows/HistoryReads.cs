@@ -52,8 +52,8 @@ internal sealed class HistoryReads
         for (var at = 0; at < branch.Length; at++)
         {
             var before = earlier.Concat(writes.Take(at).SelectMany(static keys => keys));
-            var behind = later.Concat(writes.Skip(at + 1).SelectMany(static keys => keys));
-            if (branch[at].RequestTxn is { } inner && !Add(inner, [.. before], [.. behind]))
+            var after = later.Concat(writes.Skip(at + 1).SelectMany(static keys => keys));
+            if (branch[at].RequestTxn is { } inner && !Add(inner, [.. before], [.. after]))
             {
                 return false;
             }
@@ -66,7 +66,7 @@ internal sealed class HistoryReads
             var read = KeyRanges.Of(range.Key, range.RangeEnd);
             if (before.Any(keys => KeyRanges.Overlap(keys, read)))
             {
-                if (behind.Concat(writes[at]).Any(keys => KeyRanges.Overlap(keys, read)))
+                if (after.Concat(writes[at]).Any(keys => KeyRanges.Overlap(keys, read)))
                 {
                     return false;
                 }

@@ -14,14 +14,14 @@ namespace RaftCluster.Node.Features.Etcd.Rows;
 internal static class KeyAccess
 {
     /// <summary>Why the caller may not put this key; null when it may.</summary>
-    public static EtcdStatus? Refuse(EtcdCall call, PutRequest put) => EtcdRefusals.OfAny(Of(call, put));
+    public static EtcdStatus? Check(EtcdCall call, PutRequest put) => EtcdRejections.OfAny(Of(call, put));
 
     /// <summary>Why the caller may not delete these keys; null when it may.</summary>
-    public static EtcdStatus? Refuse(EtcdCall call, DeleteRangeRequest delete) => EtcdRefusals.OfAny(Of(call, delete));
+    public static EtcdStatus? Check(EtcdCall call, DeleteRangeRequest delete) => EtcdRejections.OfAny(Of(call, delete));
 
     /// <summary>Why the caller may not do some part of a transaction, in any branch; null when it may.</summary>
-    public static EtcdStatus? Refuse(EtcdCall call, TxnRequest request) =>
-        call.Caller is null or { Right: Right.Admin } ? null : EtcdRefusals.OfAny(Of(call, request));
+    public static EtcdStatus? Check(EtcdCall call, TxnRequest request) =>
+        call.Caller is null or { Right: Right.Admin } ? null : EtcdRejections.OfAny(Of(call, request));
 
     private static Problem? Of(EtcdCall call, TxnRequest request) => request.Compare
         .Select(compare => OfRead(call, compare.Key, compare.RangeEnd))
@@ -36,15 +36,15 @@ internal static class KeyAccess
         .FirstOrDefault(static problem => problem is not null);
 
     private static Problem? Of(EtcdCall call, PutRequest put) =>
-        RequestAccess.OfOverwrite(call, Keys(put.Key, ByteString.Empty, writes: true), put.Lease)
+        RequestAccess.CheckOverwrite(call, Keys(put.Key, ByteString.Empty, writes: true), put.Lease)
         ?? (put.PrevKv ? OfRead(call, put.Key, ByteString.Empty) : null);
 
     private static Problem? Of(EtcdCall call, DeleteRangeRequest delete) =>
-        RequestAccess.OfOverwrite(call, Keys(delete.Key, delete.RangeEnd, writes: true), lease: 0)
+        RequestAccess.CheckOverwrite(call, Keys(delete.Key, delete.RangeEnd, writes: true), lease: 0)
         ?? (delete.PrevKv ? OfRead(call, delete.Key, delete.RangeEnd) : null);
 
     private static Problem? OfRead(EtcdCall call, ByteString key, ByteString end) =>
-        RequestAccess.OfKeys(call, Keys(key, end, writes: false));
+        RequestAccess.CheckKeys(call, Keys(key, end, writes: false));
 
     private static TouchedKeys Keys(ByteString key, ByteString end, bool writes) => end.IsEmpty
         ? TouchedKeys.Row(TableNames.KeyValue, key.Memory, writes)

@@ -25,50 +25,50 @@ internal sealed class KeyValueService(
     public async ValueTask<Reply> PutAsync(EtcdCall call, PutRequest request)
     {
         // A lagging node can't tell whose lease it is, so catch up before the access check.
-        var fault = TransactionCheck.Check(request, api.Options)
+        var error = TransactionCheck.Check(request, api.Options)
             ?? (request.Lease != 0 && call.Caller is { HasLimits: true } ? await reads.ConfirmAsync(call) : null)
-            ?? KeyAccess.Refuse(call, request);
-        if (fault is not null)
+            ?? KeyAccess.Check(call, request);
+        if (error is not null)
         {
-            return fault;
+            return error;
         }
 
         if (request is { Lease: 0, PrevKv: false, IgnoreValue: false, IgnoreLease: false })
         {
             var put = EntryCodec.EncodePut(TableNames.KeyValue, request.Key.Span, new(request.Value.Memory), contentType: null, Precondition.None);
-            var (written, refused) = await proposals.ProposeAsync(put, call);
-            return written is null ? Explain(refused!, request.Key.Length) : Reply.Of(new PutResponse { Header = headers.At(written.Revision) });
+            var (written, rejected) = await proposals.ProposeAsync(put, call);
+            return written is null ? Explain(rejected!, request.Key.Length) : Reply.Of(new PutResponse { Header = headers.At(written.Revision) });
         }
 
         var operation = new RequestOp { RequestPut = request };
         var transaction = PlanOf(operation);
 
         // One row never exceeds the work limit, but a long one that is kept or returned must wait for a permit.
-        _ = await WorkForWrites.CheckAsync(call, [transaction], call.Deadline);
-        var (outcome, refusal) = await proposals.ProposeAsync(EntryCodec.EncodeTransaction(transaction), call);
+        _ = await WriteWorkLimits.CheckAsync(call, [transaction], call.Deadline);
+        var (outcome, rejection) = await proposals.ProposeAsync(EntryCodec.EncodeTransaction(transaction), call);
         if (outcome is Outcome.Transacted done)
         {
-            return Reply.Of(TransactionAnswer.Show(request, done.Results.AsSpan(), headers.At(done.Revision)));
+            return Reply.Of(TransactionResponseBuilder.Build(request, done.Results.AsSpan(), headers.At(done.Revision)));
         }
 
-        if (refusal == EtcdStatus.KeyNotFound && request.Lease != 0)
+        if (rejection == EtcdStatus.KeyNotFound && request.Lease != 0)
         {
             // If both the key and the lease are missing, etcd reports the lease.
             using var rows = reads.Read();
-            return TransactionPath.HasLease(rows, request.Lease) ? refusal : EtcdStatus.LeaseNotFound;
+            return TransactionPath.HasLease(rows, request.Lease) ? rejection : EtcdStatus.LeaseNotFound;
         }
 
-        return refusal!.IsTooMuchForEntry
-            ? await WriteLargeAsync(call, operation, refusal)
-            : Explain(refusal, request.Key.Length);
+        return rejection!.ExceedsEntryLimit
+            ? await WriteLargeAsync(call, operation, rejection)
+            : Explain(rejection, request.Key.Length);
     }
 
     /// <summary>Removes a key or a range.</summary>
     public async ValueTask<Reply> DeleteRangeAsync(EtcdCall call, DeleteRangeRequest request)
     {
-        if ((TransactionCheck.Check(request) ?? KeyAccess.Refuse(call, request)) is { } fault)
+        if ((TransactionCheck.Check(request) ?? KeyAccess.Check(call, request)) is { } error)
         {
-            return fault;
+            return error;
         }
 
         var isRange = !request.RangeEnd.IsEmpty;
@@ -79,27 +79,27 @@ internal sealed class KeyValueService(
 
         // The state machine stops at 4 MiB of previous values, so this never removes much.
         var operation = new RequestOp { RequestDeleteRange = request };
-        var (outcome, refusal) = await proposals.ProposeToAnyLeaderAsync(
+        var (outcome, rejection) = await proposals.ProposeToAnyLeaderAsync(
             EntryCodec.EncodeTransaction(PlanOf(operation)), call, removesMany: isRange);
         if (outcome is Outcome.Transacted done)
         {
-            return Reply.Of(TransactionAnswer.Show(request, done.Results.AsSpan(), headers.At(done.Revision)));
+            return Reply.Of(TransactionResponseBuilder.Build(request, done.Results.AsSpan(), headers.At(done.Revision)));
         }
 
-        if (!refusal!.IsTooMuchForEntry)
+        if (!rejection!.ExceedsEntryLimit)
         {
-            return refusal;
+            return rejection;
         }
 
-        return isRange ? await RemoveLargeAsync(call, operation) : await WriteLargeAsync(call, operation, refusal);
+        return isRange ? await RemoveLargeAsync(call, operation) : await WriteLargeAsync(call, operation, rejection);
     }
 
     /// <summary>Compacts history.</summary>
     public async ValueTask<Reply> CompactAsync(EtcdCall call, CompactionRequest request)
     {
-        if (await reads.ConfirmAsync(call) is { } late)
+        if (await reads.ConfirmAsync(call) is { } error)
         {
-            return late;
+            return error;
         }
 
         await HistoryCompaction.SavePositionsAsync(api, call.Aborted);
@@ -120,17 +120,17 @@ internal sealed class KeyValueService(
             floor = HistoryCompaction.Hold(api, rows, request.Revision).Floor;
         }
 
-        var (outcome, refusal) = await proposals.ProposeAsync(
+        var (outcome, rejection) = await proposals.ProposeAsync(
             EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Compact(Math.Max(1, floor)))), call);
-        return outcome is null ? refusal! : Reply.Of(new CompactionResponse { Header = headers.At(outcome.Revision) });
+        return outcome is null ? rejection! : Reply.Of(new CompactionResponse { Header = headers.At(outcome.Revision) });
     }
 
     /// <summary>
     /// Replaces the rejection of a put with a clearer one, if its key is too long for members of an earlier version.
     /// </summary>
-    private static EtcdStatus Explain(EtcdStatus refusal, int key) => refusal == EtcdStatus.NotCapable && key > FieldLimits.MaximumKeyLength
+    private static EtcdStatus Explain(EtcdStatus rejection, int key) => rejection == EtcdStatus.NotCapable && key > FieldLimits.MaximumKeyLength
         ? EtcdStatus.Unsupported($"raftcluster: a key has at most {FieldLimits.MaximumKeyLength} bytes until all members run this version: 'raftctl status' shows them")
-        : refusal;
+        : rejection;
 
     private static Transaction PlanOf(RequestOp operation) =>
         new Transaction([], [], new TransactionPlan([operation], withReads: true).Operations, []);
@@ -154,11 +154,11 @@ internal sealed class KeyValueService(
         }
 
         // A leader of version 0.1.0 accepts proposals, but no forwarded etcd calls.
-        var (outcome, refusal) = await proposals.ProposeAsync(
+        var (outcome, rejection) = await proposals.ProposeAsync(
             EntryCodec.EncodeTransaction(new Command.DeleteRange(TableNames.KeyValue, keys.Start, keys.End)), call);
         return outcome is Outcome.Deleted deleted
             ? Reply.Of(new DeleteRangeResponse { Header = headers.At(deleted.Revision), Deleted = deleted.Count })
-            : refusal!;
+            : rejection!;
     }
 
     /// <summary>Removes a range, and then reads its previous values from the history.</summary>
@@ -166,33 +166,33 @@ internal sealed class KeyValueService(
     {
         var reply = await transactions.ReserveAsync(call, new TxnRequest { Success = { operation } }, all: true)
             ?? await RemoveAsync(call, operation.RequestDeleteRange);
-        if (reply.Message is not DeleteRangeResponse { Deleted: > 0, PrevKvs.Count: 0 } answer)
+        if (reply.Message is not DeleteRangeResponse { Deleted: > 0, PrevKvs.Count: 0 } response)
         {
             return reply;
         }
 
         var range = HistoryReads.RangeOf(operation)!;
-        range.Revision = answer.Header.Revision - 1;
-        var isWhole = await transactions.CompleteAsync(
-            call, [new OpenRead(range, read => answer.PrevKvs.AddRange(read.Kvs))]);
-        return isWhole ? reply : EtcdStatus.AnswerLost;
+        range.Revision = response.Header.Revision - 1;
+        var isComplete = await transactions.CompleteAsync(
+            call, [new OpenRead(range, read => response.PrevKvs.AddRange(read.Kvs))]);
+        return isComplete ? reply : EtcdStatus.ResponseLost;
     }
 
-    private async ValueTask<Reply> WriteLargeAsync(EtcdCall call, RequestOp operation, EtcdStatus refusal)
+    private async ValueTask<Reply> WriteLargeAsync(EtcdCall call, RequestOp operation, EtcdStatus rejection)
     {
-        var reply = await transactions.WriteLargeAsync(call, new TxnRequest { Success = { operation } }, refusal);
-        if (reply.Message is not TxnResponse { Responses: [var only] } whole)
+        var reply = await transactions.WriteLargeAsync(call, new TxnRequest { Success = { operation } }, rejection);
+        if (reply.Message is not TxnResponse { Responses: [var only] } transactionResponse)
         {
             return reply;
         }
 
         if (only.ResponsePut is { } put)
         {
-            put.Header = whole.Header;
+            put.Header = transactionResponse.Header;
             return Reply.Of(put);
         }
 
-        only.ResponseDeleteRange.Header = whole.Header;
+        only.ResponseDeleteRange.Header = transactionResponse.Header;
         return Reply.Of(only.ResponseDeleteRange);
     }
 }

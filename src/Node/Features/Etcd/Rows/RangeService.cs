@@ -14,7 +14,7 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
     /// The maximum size of a response that is buffered. A longer one is read twice: once to measure it, and once to
     /// send it.
     /// </summary>
-    private const int MostHeld = 64 << 20;
+    private const int MaxBufferedBytes = 64 << 20;
 
     private static readonly EtcdStatus _beyondGrpc = new(
         StatusCode.ResourceExhausted,
@@ -23,26 +23,26 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
     /// <summary>Reads a key or a range.</summary>
     public async ValueTask<Reply> RangeAsync(EtcdCall call, RangeRequest request)
     {
-        if ((Check(call, request) ?? await reads.PrepareAsync(call, request.Serializable)) is { } fault)
+        if ((Check(call, request) ?? await reads.PrepareAsync(call, request.Serializable)) is { } error)
         {
-            return fault;
+            return error;
         }
 
         using var rows = reads.Read();
-        if (RangeAnswer.CheckRevision(rows, request.Revision) is { } missing)
+        if (RangeResponses.CheckRevision(rows, request.Revision) is { } missing)
         {
             return missing;
         }
 
-        var answer = new RangeResponse { Header = headers.At(rows.Position.Revision) };
+        var response = new RangeResponse { Header = headers.At(rows.Position.Revision) };
         if (request.RangeEnd.IsEmpty)
         {
-            RangeAnswer.ReadOne(answer, rows, request);
-            var size = answer.Kvs.Count == 0 ? 0 : ResponseMeter.SizeOf(answer.Kvs[0]);
-            return size > ResponseMeter.Small && call.Budget.Spend(size) is { } refusal ? refusal : Reply.Of(answer);
+            RangeResponses.ReadOne(response, rows, request);
+            var size = response.Kvs.Count == 0 ? 0 : ResponseMeter.SizeOf(response.Kvs[0]);
+            return size > ResponseMeter.Small && call.Budget.Charge(size) is { } rejection ? rejection : Reply.Of(response);
         }
 
-        return RefuseMany(call) ?? await ReadManyAsync(call, rows, request, answer);
+        return CheckReadCapacity(call) ?? await ReadManyAsync(call, rows, request, response);
     }
 
     /// <summary>
@@ -50,65 +50,65 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
     /// </summary>
     public async ValueTask<EtcdStatus> StreamAsync(EtcdCall call, IEtcdStream stream)
     {
-        var (request, fault) = await stream.ReadAsync(RangeRequest.Parser, call.Aborted);
+        var (request, error) = await stream.ReadAsync(RangeRequest.Parser, call.Aborted);
         if (request is null)
         {
-            return fault ?? EtcdStatus.NoMessage;
+            return error ?? EtcdStatus.NoMessage;
         }
 
-        if ((Check(call, request) ?? await reads.PrepareAsync(call, request.Serializable)) is { } refusal)
+        if ((Check(call, request) ?? await reads.PrepareAsync(call, request.Serializable)) is { } rejection)
         {
-            return refusal;
+            return rejection;
         }
 
-        if (!RangeAnswer.IsInKeyOrder(request))
+        if (!RangeResponses.IsInKeyOrder(request))
         {
             return EtcdStatus.Unsupported("raftcluster: RangeStream sorts only by key");
         }
 
         using var rows = reads.Read();
-        await using var clock = stream.AbortWhenStalled(call.Node.Time);
-        return RangeAnswer.CheckRevision(rows, request.Revision)
-            ?? RefuseMany(call)
-            ?? await ForEachPartAsync(call, rows, request, headers.At(rows.Position.Revision), async part =>
+        await using var stallTimer = stream.AbortWhenStalled(call.Node.Time);
+        return RangeResponses.CheckRevision(rows, request.Revision)
+            ?? CheckReadCapacity(call)
+            ?? await ForEachChunkAsync(call, rows, request, headers.At(rows.Position.Revision), async chunk =>
             {
-                await stream.WriteAsync(new RangeStreamResponse { RangeResponse = part });
+                await stream.WriteAsync(new RangeStreamResponse { RangeResponse = chunk });
                 return true;
             });
     }
 
     /// <summary>Rejects a read of many rows while the waiting reads have used up their memory budget.</summary>
-    public static EtcdStatus? RefuseMany(EtcdCall call) =>
+    public static EtcdStatus? CheckReadCapacity(EtcdCall call) =>
         call.Node.LongReads.Waiting.IsFull ? EtcdStatus.TooManyRequests : null;
 
     private static EtcdStatus? Check(EtcdCall call, RangeRequest request) =>
-        RangeAnswer.Check(request)
-            ?? (call.Caller is null ? null : call.RefuseRead(KeyRanges.Of(request.Key, request.RangeEnd)));
+        RangeResponses.Check(request)
+            ?? (call.Caller is null ? null : call.CheckRead(KeyRanges.Of(request.Key, request.RangeEnd)));
 
     private static async ValueTask<Reply> ReadManyAsync(
-        EtcdCall call, IRowReader rows, RangeRequest request, RangeResponse answer)
+        EtcdCall call, IRowReader rows, RangeRequest request, RangeResponse response)
     {
         var pace = call.BeginRead();
-        if (call.IsStep || !RangeAnswer.IsInKeyOrder(request))
+        if (call.IsStep || !RangeResponses.IsInKeyOrder(request))
         {
-            var refusal = await RangeAnswer.ReadAsync(answer, rows, request, call, pace);
+            var rejection = await RangeResponses.ReadAsync(response, rows, request, call, pace);
             await pace.EndAsync();
-            return refusal ?? Reply.Of(answer);
+            return rejection ?? Reply.Of(response);
         }
 
-        using (var parts = new RangeParts(rows, request))
+        using (var reader = new RangeChunkReader(rows, request))
         {
-            _ = await parts.ReadAsync(answer, MostHeld, call, pace);
+            _ = await reader.ReadAsync(response, MaxBufferedBytes, call, pace);
             await pace.EndAsync();
-            if (parts.IsDone)
+            if (reader.IsDone)
             {
-                return Reply.Of(answer);
+                return Reply.Of(response);
             }
         }
 
-        answer.Kvs.Clear();
+        response.Kvs.Clear();
         call.Budget.Release();
-        return await SendLongAsync(call, rows, request, answer.Header);
+        return await SendLongAsync(call, rows, request, response.Header);
     }
 
     private static async ValueTask<EtcdStatus> SendLongAsync(
@@ -116,37 +116,37 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
     {
         // This pass also reserves memory for the largest chunk, so that the second pass can't be rejected halfway.
         var length = 0L;
-        var measured = await ForEachPartAsync(
-            call, rows, request, header, part => new((length += part.CalculateSize()) <= int.MaxValue));
+        var measured = await ForEachChunkAsync(
+            call, rows, request, header, chunk => new((length += chunk.CalculateSize()) <= int.MaxValue));
         if (measured != EtcdStatus.Ok)
         {
             return length > int.MaxValue ? _beyondGrpc : measured;
         }
 
-        using var output = new LongAnswer(call.Http.Http, (int)length);
-        return await ForEachPartAsync(call, rows, request, header, output.WriteAsync);
+        using var output = new ChunkedRangeWriter(call.Http.Http, (int)length);
+        return await ForEachChunkAsync(call, rows, request, header, output.WriteAsync);
     }
 
-    /// <summary>Reads a range in chunks, for as long as <paramref name="take"/> returns true.</summary>
-    private static async ValueTask<EtcdStatus> ForEachPartAsync(
+    /// <summary>Reads a range in chunks, for as long as <paramref name="consume"/> returns true.</summary>
+    private static async ValueTask<EtcdStatus> ForEachChunkAsync(
         EtcdCall call, IRowReader rows, RangeRequest request, ResponseHeader header,
-        Func<RangeResponse, ValueTask<bool>> take)
+        Func<RangeResponse, ValueTask<bool>> consume)
     {
-        using var parts = new RangeParts(rows, request);
-        while (!parts.IsDone)
+        using var reader = new RangeChunkReader(rows, request);
+        while (!reader.IsDone)
         {
-            var part = new RangeResponse();
+            var chunk = new RangeResponse();
 var pace = call.BeginRead();
             call.Budget.Restart();
-            var refusal = await parts.ReadAsync(part, RangeParts.PartBytes, call, pace);
+            var rejection = await reader.ReadAsync(chunk, RangeChunkReader.ChunkBytes, call, pace);
 
             // Yield, so that consensus gets this thread between chunks however fast the client reads.
             await Task.Yield();
             call.Aborted.ThrowIfCancellationRequested();
-            part.Header = parts.IsDone ? header : null;
-            if (refusal is not null || !await take(part))
+            chunk.Header = reader.IsDone ? header : null;
+            if (rejection is not null || !await consume(chunk))
             {
-                return refusal ?? EtcdStatus.DeadlineExceeded;
+                return rejection ?? EtcdStatus.DeadlineExceeded;
             }
         }
 

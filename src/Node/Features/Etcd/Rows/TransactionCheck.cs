@@ -13,8 +13,8 @@ internal static class TransactionCheck
     /// <summary>Validates a transaction; null if it is valid.</summary>
     public static EtcdStatus? Check(TxnRequest request, NodeOptions options) =>
         Check(request, options.EtcdMaxOperations, options)
-        ?? (CountOf(request) > EtcdLimits.MostNestedOperations ? EtcdStatus.TooManyOperations : null)
-        ?? (Touched.Of(request.Success) is null || Touched.Of(request.Failure) is null ? EtcdStatus.DuplicateKey : null);
+        ?? (CountOf(request) > EtcdLimits.MaxNestedOperations ? EtcdStatus.TooManyOperations : null)
+        ?? (WriteSet.Of(request.Success) is null || WriteSet.Of(request.Failure) is null ? EtcdStatus.DuplicateKey : null);
 
     /// <summary>Validates a put; null if it is valid.</summary>
     public static EtcdStatus? Check(PutRequest request, NodeOptions options) 
@@ -24,7 +24,7 @@ if (request.Key.IsEmpty)
 return EtcdStatus.EmptyKey;
 }
 
-if (IsLong(request.Key) || IsLong(request.Value, options))
+if (IsTooLong(request.Key) || IsTooLong(request.Value, options))
 {
 return EtcdStatus.RequestTooLarge;
 }
@@ -54,26 +54,26 @@ return null;
     /// <summary>
     /// Whether a key is too long for a log entry. The limit on requests alone does not ensure that it fits.
     /// </summary>
-    private static bool IsLong(ByteString key) => key.Length > FieldLimits.LongestKey;
+    private static bool IsTooLong(ByteString key) => key.Length > FieldLimits.MaximumLongKeyLength;
 
     /// <summary>
     /// Whether a value is too long. The default limit is below etcd's, which programs rely on, so only a limit other
     /// than the default applies.
     /// </summary>
-    private static bool IsLong(ByteString value, NodeOptions options) =>
-        value.Length > options.MaxValue && options.MaxValue != NodeOptions.UsualMaxValue;
+    private static bool IsTooLong(ByteString value, NodeOptions options) =>
+        value.Length > options.MaxValue && options.MaxValue != NodeOptions.DefaultMaxValue;
 
     private static EtcdStatus? CheckLength(ByteString key, ByteString end) =>
-        IsLong(key) || IsLong(end) ? EtcdStatus.RequestTooLarge : null;
+        IsTooLong(key) || IsTooLong(end) ? EtcdStatus.RequestTooLarge : null;
 
     private static int CountOf(TxnRequest request) => request.Compare.Count
         + request.Success.Concat(request.Failure).Sum(
             static operation => operation.RequestTxn is { } inner ? 1 + CountOf(inner) : 1);
 
-    private static EtcdStatus? Check(TxnRequest request, int most, NodeOptions options)
+    private static EtcdStatus? Check(TxnRequest request, int max, NodeOptions options)
     {
         var operations = Math.Max(request.Compare.Count, Math.Max(request.Success.Count, request.Failure.Count));
-        if (operations > most)
+        if (operations > max)
 {
 return EtcdStatus.TooManyOperations;
 }
@@ -83,23 +83,23 @@ if (request.Compare.Any(compare => compare.Key.IsEmpty))
 return EtcdStatus.EmptyKey;
 }
 
-if (request.Compare.Any(compare => IsLong(compare.Key) || IsLong(compare.RangeEnd)))
+if (request.Compare.Any(compare => IsTooLong(compare.Key) || IsTooLong(compare.RangeEnd)))
 {
 return EtcdStatus.RequestTooLarge;
 }
 
 return request.Success.Concat(request.Failure).Select(
-                operation => Check(operation, most - operations, options)).FirstOrDefault(fault => fault is not null);
+                operation => Check(operation, max - operations, options)).FirstOrDefault(error => error is not null);
     }
 
-    private static EtcdStatus? Check(RequestOp operation, int most, NodeOptions options) => operation.RequestCase switch
+    private static EtcdStatus? Check(RequestOp operation, int max, NodeOptions options) => operation.RequestCase switch
     {
         RequestOp.RequestOneofCase.RequestRange =>
-            RangeAnswer.Check(operation.RequestRange)
+            RangeResponses.Check(operation.RequestRange)
                 ?? CheckLength(operation.RequestRange.Key, operation.RequestRange.RangeEnd),
         RequestOp.RequestOneofCase.RequestPut => Check(operation.RequestPut, options),
         RequestOp.RequestOneofCase.RequestDeleteRange => Check(operation.RequestDeleteRange),
-        RequestOp.RequestOneofCase.RequestTxn => Check(operation.RequestTxn, most, options),
+        RequestOp.RequestOneofCase.RequestTxn => Check(operation.RequestTxn, max, options),
         _ => EtcdStatus.KeyNotFound,
     };
 
@@ -108,15 +108,15 @@ return request.Success.Concat(request.Failure).Select(
     /// Two exceptions that etcd allows, and programs rely on, are allowed too: a delete with no upper bound, and a
     /// delete after a nested transaction that puts.
     /// </summary>
-    private sealed class Touched
+    private sealed class WriteSet
     {
         private readonly HashSet<ByteString> _puts = [];
         private readonly List<KeyRange> _deletes = [];
 
         /// <summary>The keys of a branch; null if it writes one of them twice in a forbidden way.</summary>
-        public static Touched? Of(RepeatedField<RequestOp> operations)
+        public static WriteSet? Of(RepeatedField<RequestOp> operations)
         {
-            var all = new Touched();
+            var all = new WriteSet();
             all._deletes.AddRange(operations.Select(static operation => operation.RequestDeleteRange)
                 .Where(static delete => delete is not null && !KeyRanges.IsOpen(delete.RangeEnd))
                 .Select(static delete => KeyRanges.Of(delete.Key, delete.RangeEnd)));
@@ -141,6 +141,6 @@ return request.Success.Concat(request.Failure).Select(
         }
 
         private bool Has(ByteString key) =>
-            _puts.Contains(key) || (_deletes.Count > 0 && _deletes.Exists(deleted => deleted.Has(key.Span)));
+            _puts.Contains(key) || (_deletes.Count > 0 && _deletes.Exists(deleted => deleted.Contains(key.Span)));
     }
 }

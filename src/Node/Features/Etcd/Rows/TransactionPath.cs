@@ -39,7 +39,7 @@ internal sealed class TransactionPath
     public EtcdStatus? Check(IRowReader rows) =>
         _operations.Select(operation => operation.RequestPut is { } put ? Check(rows, put) : null)
             .Concat(_operations.Select(operation => operation.RequestRange is { } range ? Check(rows, range) : null))
-            .FirstOrDefault(static fault => fault is not null);
+            .FirstOrDefault(static error => error is not null);
 
     /// <summary>Whether a lease exists. 0 means no lease, and always passes.</summary>
     public static bool HasLease(IRowReader rows, long lease) =>
@@ -50,7 +50,7 @@ internal sealed class TransactionPath
     /// retained history.
     /// </summary>
     private static EtcdStatus? Check(IRowReader rows, RangeRequest range) =>
-        range.Revision < 0 && rows.OldestRevision > 0 ? EtcdStatus.Compacted : RangeAnswer.CheckRevision(rows, range.Revision);
+        range.Revision < 0 && rows.OldestRevision > 0 ? EtcdStatus.Compacted : RangeResponses.CheckRevision(rows, range.Revision);
 
     private static EtcdStatus? Check(IRowReader rows, PutRequest put) 
 {

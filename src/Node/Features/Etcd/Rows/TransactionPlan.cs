@@ -22,7 +22,7 @@ internal sealed class TransactionPlan
     private readonly List<Operation> _operations = [];
     private readonly List<TransactionStep> _steps = [];
     private readonly bool _withReads;
-    private readonly bool _nestsTooMuch;
+    private readonly bool _hasOversizedNested;
 
     /// <summary>Plans a branch.</summary>
     /// <param name="branch">The branch.</param>
@@ -52,7 +52,7 @@ var otherwise = (TransactionPlan?)null;
                     then = new TransactionPlan(request.RequestTxn.Success, withReads);
                     otherwise = new TransactionPlan(request.RequestTxn.Failure, withReads);
                     var conditions = Conditions(request.RequestTxn);
-                    _nestsTooMuch |= !Fits(conditions, then, otherwise);
+                    _hasOversizedNested |= !Fits(conditions, then, otherwise);
                     _operations.Add(new Operation.Choose(conditions, then.Operations, otherwise.Operations));
                     break;
             }
@@ -71,8 +71,8 @@ var otherwise = (TransactionPlan?)null;
     public static bool Fits(ImmutableArray<Condition> conditions, TransactionPlan then, TransactionPlan otherwise) =>
         Math.Max(
             conditions.Length, then._operations.Count + otherwise._operations.Count) <= Transaction.MaximumOperations
-        && !then._nestsTooMuch
-        && !otherwise._nestsTooMuch;
+        && !then._hasOversizedNested
+        && !otherwise._hasOversizedNested;
 
     /// <summary>The conditions of a transaction.</summary>
     public static ImmutableArray<Condition> Conditions(TxnRequest request) => [.. request.Compare.SelectMany(Compares.Conditions)];
@@ -92,16 +92,16 @@ var otherwise = (TransactionPlan?)null;
         }
 
         var keys = KeyRanges.Of(range.Key, range.RangeEnd);
-        var isCut = RangeAnswer.IsByKey(range) && range.Limit > 0;
+        var isLimited = RangeResponses.IsByKey(range) && range.Limit > 0;
         _operations.Add(new Operation.Range(
             TableNames.KeyValue,
             keys.Start,
             keys.End,
-            isCut ? (int)Math.Min(range.Limit + 1, int.MaxValue) : int.MaxValue,
+            isLimited ? (int)Math.Min(range.Limit + 1, int.MaxValue) : int.MaxValue,
             KeysOnly: range.KeysOnly && range.SortTarget != RangeRequest.Types.SortTarget.Value,
             CountOnly: range.CountOnly,
-            Descending: RangeAnswer.IsByKey(range) && RangeAnswer.IsDescending(range)));
-        if (isCut && !range.CountOnly)
+            Descending: RangeResponses.IsByKey(range) && RangeResponses.IsDescending(range)));
+        if (isLimited && !range.CountOnly)
         {
             _operations.Add(new Operation.Range(TableNames.KeyValue, keys.Start, keys.End, 1, CountOnly: true));
         }

@@ -24,9 +24,9 @@ internal sealed class TransactionService(
     /// <summary>Validates and runs a transaction.</summary>
     public async ValueTask<Reply> TransactAsync(EtcdCall call, TxnRequest request)
     {
-        if (TransactionCheck.Check(request, api.Options) is { } fault)
+        if (TransactionCheck.Check(request, api.Options) is { } error)
         {
-            return fault;
+            return error;
         }
 
         var writes = false;
@@ -42,15 +42,15 @@ var isLocal = true;
         }
 
         // A lagging node can't tell whose lease it is, so catch up before the access check.
-        var late = usesLeases && call.Caller is { HasLimits: true } ? await reads.ConfirmAsync(call) : null;
-        if ((late ?? KeyAccess.Refuse(call, request)) is { } denied)
+        var syncError = usesLeases && call.Caller is { HasLimits: true } ? await reads.ConfirmAsync(call) : null;
+        if ((syncError ?? KeyAccess.Check(call, request)) is { } denied)
         {
             return denied;
         }
 
         if (!writes)
         {
-            return await reads.PrepareAsync(call, isLocal) ?? await ReadTogetherAsync(call, request);
+            return await reads.PrepareAsync(call, isLocal) ?? await RunReadOnlyAsync(call, request);
         }
 
         if (isHistoric && await ReserveAsync(call, request, all: false) is { } missing)
@@ -58,24 +58,24 @@ var isLocal = true;
             return missing;
         }
 
-        var reply = await WriteAsync(call, request, later: null);
-        return reply.Status.IsTooMuchForEntry ? await WriteLargeAsync(call, request, reply.Status) : reply;
+        var reply = await WriteAsync(call, request, historyReads: null);
+        return reply.Status.ExceedsEntryLimit ? await WriteLargeAsync(call, request, reply.Status) : reply;
     }
 
     /// <summary>Runs a transaction whose reads were too large for its log entry.</summary>
     /// <param name="call">The request.</param>
     /// <param name="request">The transaction, which has passed the access check.</param>
-    /// <param name="refusal">
+    /// <param name="rejection">
     /// The state machine's rejection, which is returned if the reads can't be served separately.
     /// </param>
-    public async ValueTask<Reply> WriteLargeAsync(EtcdCall call, TxnRequest request, EtcdStatus refusal)
+    public async ValueTask<Reply> WriteLargeAsync(EtcdCall call, TxnRequest request, EtcdStatus rejection)
     {
-        if (HistoryReads.Of(request) is not { } later)
+        if (HistoryReads.Of(request) is not { } historyReads)
         {
-            return refusal;
+            return rejection;
         }
 
-        return await ReserveAsync(call, request, all: true) ?? await WriteAsync(call, request, later);
+        return await ReserveAsync(call, request, all: true) ?? await WriteAsync(call, request, historyReads);
     }
 
     /// <summary>
@@ -87,115 +87,115 @@ var isLocal = true;
     /// <param name="all">Whether all reads follow the write, and not only those of older revisions.</param>
     public async ValueTask<EtcdStatus?> ReserveAsync(EtcdCall call, TxnRequest request, bool all)
     {
-        if (await reads.ConfirmAsync(call) is { } late)
+        if (await reads.ConfirmAsync(call) is { } syncError)
         {
-            return late;
+            return syncError;
         }
 
         using var rows = reads.Read();
         var pace = call.BeginRead();
         var path = await TransactionPath.FindAsync(rows, request, pace, call.Aborted);
-        var refusal = path.Check(rows);
+        var rejection = path.Check(rows);
         foreach (var range in path.Operations.Select(HistoryReads.RangeOf))
         {
-            if (refusal is null && range is not null && (all || range.Revision > 0))
+            if (rejection is null && range is not null && (all || range.Revision > 0))
             {
-                refusal = await RangeAnswer.ReadAsync(new RangeResponse(), rows, range, call, pace);
+                rejection = await RangeResponses.ReadAsync(new RangeResponse(), rows, range, call, pace);
             }
         }
 
         await pace.EndAsync();
         call.Budget.Restart();
-        return refusal;
+        return rejection;
     }
 
     /// <summary>Completes the response to a write, by serving its pending reads from history.</summary>
     /// <returns>Whether all of them succeeded.</returns>
-    public async ValueTask<bool> CompleteAsync(EtcdCall call, IReadOnlyList<OpenRead> open)
+    public async ValueTask<bool> CompleteAsync(EtcdCall call, IReadOnlyList<OpenRead> pendingReads)
     {
-        if (!await api.Session.WaitForAsync(open.Max(static read => read.Range.Revision), call.Deadline.Token))
+        if (!await api.Session.WaitForAsync(pendingReads.Max(static read => read.Range.Revision), call.Deadline.Token))
         {
             return false;
         }
 
         using var rows = reads.Read();
-        var isWhole = true;
+        var isComplete = true;
 var pace = call.BeginRead();
-        foreach (var (range, fill) in open)
+        foreach (var (range, fill) in pendingReads)
         {
-            var answer = new RangeResponse();
-            isWhole = isWhole
-                && RangeAnswer.CheckRevision(rows, range.Revision) is null
-                && await RangeAnswer.ReadAsync(answer, rows, range, call, pace) is null;
-            fill(answer);
+            var response = new RangeResponse();
+            isComplete = isComplete
+                && RangeResponses.CheckRevision(rows, range.Revision) is null
+                && await RangeResponses.ReadAsync(response, rows, range, call, pace) is null;
+            fill(response);
         }
 
         await pace.EndAsync();
-        return isWhole;
+        return isComplete;
     }
 
-    private async ValueTask<Reply> WriteAsync(EtcdCall call, TxnRequest request, HistoryReads? later)
+    private async ValueTask<Reply> WriteAsync(EtcdCall call, TxnRequest request, HistoryReads? historyReads)
     {
-        var then = new TransactionPlan(request.Success, withReads: later is null);
-        var otherwise = new TransactionPlan(request.Failure, withReads: later is null);
-        var whole = new Transaction([], TransactionPlan.Conditions(request), then.Operations, otherwise.Operations);
-        if (!TransactionPlan.Fits(whole.If, then, otherwise))
+        var then = new TransactionPlan(request.Success, withReads: historyReads is null);
+        var otherwise = new TransactionPlan(request.Failure, withReads: historyReads is null);
+        var planned = new Transaction([], TransactionPlan.Conditions(request), then.Operations, otherwise.Operations);
+        if (!TransactionPlan.Fits(planned.If, then, otherwise))
         {
             return EtcdStatus.TooManyOperations;
         }
 
-        if (await WorkForWrites.CheckAsync(call, [whole], call.Deadline) is { } tooMuch)
+        if (await WriteWorkLimits.CheckAsync(call, [planned], call.Deadline) is { } workProblem)
         {
             // The reads can be moved out of the entry, but the comparisons can't. So a retry helps only if there are
             // reads.
             var hasReads = TransactionPath.All(request).Any(static operation => operation.RequestRange is not null);
-            var status = EtcdRefusals.Of(tooMuch);
-            return status.IsTooMuchForEntry && !hasReads ? new EtcdStatus(status.Code, status.Text) : status;
+            var status = EtcdRejections.Of(workProblem);
+            return status.ExceedsEntryLimit && !hasReads ? new EtcdStatus(status.Code, status.Text) : status;
         }
 
         // The leader checks the amount of work again, because this node may lack the rows.
-        var removesMany = TransactionWork.WalksRanges(whole);
-        var transaction = EntryCodec.EncodeTransaction(whole);
-        var (outcome, refusal) = await proposals.ProposeToAnyLeaderAsync(transaction, call, removesMany);
+        var removesMany = TransactionWork.ScansRanges(planned);
+        var transaction = EntryCodec.EncodeTransaction(planned);
+        var (outcome, rejection) = await proposals.ProposeToAnyLeaderAsync(transaction, call, removesMany);
         if (outcome is not Outcome.Transacted transacted)
         {
             // If several things are wrong, report the same error as etcd would.
-            var isOfPut = refusal == EtcdStatus.KeyNotFound || refusal == EtcdStatus.LeaseNotFound;
-            return (isOfPut ? await FindFaultAsync(call, request) : null) ?? refusal!;
+            var isOfPut = rejection == EtcdStatus.KeyNotFound || rejection == EtcdStatus.LeaseNotFound;
+            return (isOfPut ? await FindErrorAsync(call, request) : null) ?? rejection!;
         }
 
-        var answers = new TransactionAnswer(transacted, later);
-        var answer = new TxnResponse { Header = headers.At(transacted.Revision), Succeeded = transacted.Succeeded };
-        answer.Responses.AddRange(answers.Show(transacted.Succeeded ? then : otherwise, transacted.Results));
-        return answers.Open is null || await CompleteAsync(call, answers.Open)
-            ? Reply.Of(answer)
-            : EtcdStatus.AnswerLost;
+        var builder = new TransactionResponseBuilder(transacted, historyReads);
+        var response = new TxnResponse { Header = headers.At(transacted.Revision), Succeeded = transacted.Succeeded };
+        response.Responses.AddRange(builder.Build(transacted.Succeeded ? then : otherwise, transacted.Results));
+        return builder.PendingReads is null || await CompleteAsync(call, builder.PendingReads)
+            ? Reply.Of(response)
+            : EtcdStatus.ResponseLost;
     }
 
-    private async ValueTask<EtcdStatus?> FindFaultAsync(EtcdCall call, TxnRequest request)
+    private async ValueTask<EtcdStatus?> FindErrorAsync(EtcdCall call, TxnRequest request)
     {
         using var rows = reads.Read();
         var pace = call.BeginRead();
-        var fault = (await TransactionPath.FindAsync(rows, request, pace, call.Aborted)).Check(rows);
+        var error = (await TransactionPath.FindAsync(rows, request, pace, call.Aborted)).Check(rows);
         await pace.EndAsync();
-        return fault;
+        return error;
     }
 
-    private async ValueTask<Reply> ReadTogetherAsync(EtcdCall call, TxnRequest request)
+    private async ValueTask<Reply> RunReadOnlyAsync(EtcdCall call, TxnRequest request)
     {
-        if (RangeService.RefuseMany(call) is { } full)
+        if (RangeService.CheckReadCapacity(call) is { } full)
         {
             return full;
         }
 
         using var rows = reads.Read();
         var pace = call.BeginRead();
-        await pace.GoOnAsync(call.Aborted);
+        await pace.YieldAsync(call.Aborted);
         var path = await TransactionPath.FindAsync(rows, request, pace, call.Aborted);
-        var answer = new TxnResponse { Header = headers.At(rows.Position.Revision) };
-        var refusal = path.Check(rows) ?? await ReadAsync(answer, rows, request, path, call, pace);
+        var response = new TxnResponse { Header = headers.At(rows.Position.Revision) };
+        var rejection = path.Check(rows) ?? await ReadAsync(response, rows, request, path, call, pace);
         await pace.EndAsync();
-        return refusal ?? Reply.Of(answer);
+        return rejection ?? Reply.Of(response);
     }
 
     private static async ValueTask<EtcdStatus?> ReadAsync(
@@ -206,22 +206,22 @@ var pace = call.BeginRead();
         {
             var response = new ResponseOp();
 var header = new ResponseHeader();
-            EtcdStatus? refusal;
+            EtcdStatus? rejection;
             if (operation.RequestTxn is { } inner)
             {
                 response.ResponseTxn = new TxnResponse { Header = header };
-                refusal = await ReadAsync(response.ResponseTxn, rows, inner, path, call, pace);
+                rejection = await ReadAsync(response.ResponseTxn, rows, inner, path, call, pace);
             }
             else
             {
                 header.Revision = rows.Position.Revision;
                 response.ResponseRange = new RangeResponse { Header = header };
-                refusal = await RangeAnswer.ReadAsync(response.ResponseRange, rows, operation.RequestRange, call, pace);
+                rejection = await RangeResponses.ReadAsync(response.ResponseRange, rows, operation.RequestRange, call, pace);
             }
 
-            if (refusal is not null)
+            if (rejection is not null)
             {
-                return refusal;
+                return rejection;
             }
 
             answer.Responses.Add(response);

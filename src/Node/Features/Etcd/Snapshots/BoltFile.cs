@@ -23,7 +23,7 @@ internal sealed record BoltBucket(string Name, IEnumerable<BoltRow> Rows);
 internal sealed class BoltFile
 {
     /// <summary>The approximate size of each chunk that <see cref="Read"/> yields.</summary>
-    private const int PieceLength = 64 << 10;
+    private const int ChunkLength = 64 << 10;
 
     private const uint Magic = 0xED0CDAED;
     private const uint Version = 2;
@@ -63,7 +63,7 @@ internal sealed class BoltFile
             foreach (var row in bucket.Rows)
             {
                 tree.Add(row.Key.Span, row.Value.Span);
-                if (pages.Written.Length >= PieceLength)
+                if (pages.Written.Length >= ChunkLength)
                 {
                     yield return pages.Written;
                     pages.Clear();

@@ -34,7 +34,7 @@ internal sealed class BoltPages
     public ReadOnlyMemory<byte> Written => _output.WrittenMemory;
 
     /// <summary>How long a page is without the bytes of its rows or children.</summary>
-    public static int Fixed(int elements) => HeaderLength + (elements * ElementLength);
+    public static int OverheadOf(int elements) => HeaderLength + (elements * ElementLength);
 
     /// <summary>Discards the buffered bytes, after the caller has consumed them.</summary>
     public void Clear() => _output.ResetWrittenCount();
@@ -47,7 +47,7 @@ internal sealed class BoltPages
     public ulong Begin(BoltPageKind kind, int elements, int bytes)
     {
         var number = Count;
-        var pages = Math.Max(1, (Fixed(elements) + bytes + Length - 1) / Length);
+        var pages = Math.Max(1, (OverheadOf(elements) + bytes + Length - 1) / Length);
         _end = _output.WrittenCount + (pages * Length);
         Count += (ulong)pages;
         U64(number);

@@ -18,7 +18,7 @@ internal sealed class BoltTree(BoltPages pages, uint flags)
     /// <summary>Adds a row, whose key must be greater than the previous one.</summary>
     public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
-        if (_rows.Count > 0 && BoltPages.Fixed(_rows.Count + 1) + _data.WrittenCount + key.Length + value.Length > BoltPages.Length)
+        if (_rows.Count > 0 && BoltPages.OverheadOf(_rows.Count + 1) + _data.WrittenCount + key.Length + value.Length > BoltPages.Length)
         {
             EndLeaf();
         }
@@ -57,7 +57,7 @@ internal sealed class BoltTree(BoltPages pages, uint flags)
     private void EndLeaf()
     {
         var page = pages.Begin(BoltPageKind.Leaf, _rows.Count, _data.WrittenCount);
-        var at = BoltPages.Fixed(_rows.Count) - BoltPages.HeaderLength;
+        var at = BoltPages.OverheadOf(_rows.Count) - BoltPages.HeaderLength;
         foreach (var (key, value) in _rows)
         {
             // The offset of a row's bytes is relative to its own descriptor.
@@ -83,7 +83,7 @@ internal sealed class BoltTree(BoltPages pages, uint flags)
         }
 
         var level = _levels[at];
-        if (BoltPages.Fixed(level.Children.Count + 1) + level.KeyBytes + key.Length > BoltPages.Length)
+        if (BoltPages.OverheadOf(level.Children.Count + 1) + level.KeyBytes + key.Length > BoltPages.Length)
         {
             // Keep one child back, so that the next page has two. bbolt crashes when it rebalances a branch with a
             // single child.
@@ -99,7 +99,7 @@ internal sealed class BoltTree(BoltPages pages, uint flags)
         var level = _levels[at];
         var children = level.Children[..count];
         var page = pages.Begin(BoltPageKind.Branch, count, children.Sum(static child => child.Key.Length));
-        var offset = BoltPages.Fixed(count) - BoltPages.HeaderLength;
+        var offset = BoltPages.OverheadOf(count) - BoltPages.HeaderLength;
         foreach (var (key, child) in children)
         {
             pages.U32((uint)offset);

@@ -16,7 +16,7 @@ internal static class SnapshotContent
     /// <summary>
     /// The offset of the sub-revision (the number within a transaction) in a key, after the revision and a separator.
     /// </summary>
-    private const int SubAt = sizeof(long) + 1;
+    private const int SubRevisionOffset = sizeof(long) + 1;
 
     /// <summary>Sorts the rows of a view as etcd stores them: by the revision that wrote them.</summary>
     public static void Sort(IRowReader view, SortedRecords rows, CancellationToken stop)
@@ -24,8 +24,8 @@ internal static class SnapshotContent
         foreach (var row in view.Range(TableNames.KeyValue, KeyRange.All, view.Position.Revision))
         {
             stop.ThrowIfCancellationRequested();
-            var shown = RangeAnswer.Show(row);
-            shown.WriteTo(rows.Add(row.Revision, shown.CalculateSize()));
+            var message = RangeResponses.ToKeyValue(row);
+            message.WriteTo(rows.Add(row.Revision, message.CalculateSize()));
         }
 
         rows.Complete();
@@ -40,7 +40,7 @@ internal static class SnapshotContent
     /// <param name="leases">The view's leases.</param>
     public static IReadOnlyList<BoltBucket> Of(in AppliedPosition position, SortedRecords rows, IEnumerable<(long Id, TimeSpan Term)> leases)
     {
-        var revision = new byte[SubAt + sizeof(long)];
+        var revision = new byte[SubRevisionOffset + sizeof(long)];
         WriteRevision(revision, position.Revision, 0);
         return
         [
@@ -65,7 +65,7 @@ internal static class SnapshotContent
 
     private static IEnumerable<BoltRow> Rows(SortedRecords rows)
     {
-        var key = new byte[SubAt + sizeof(long)];
+        var key = new byte[SubRevisionOffset + sizeof(long)];
         var last = 0L;
 var sub = 0L;
         foreach (var (revision, record) in rows.Read())
@@ -89,7 +89,7 @@ var sub = 0L;
     private static void WriteRevision(Span<byte> key, long revision, long sub)
     {
         BinaryPrimitives.WriteInt64BigEndian(key, revision);
-        key[SubAt - 1] = (byte)'_';
-        BinaryPrimitives.WriteInt64BigEndian(key[SubAt..], sub);
+        key[SubRevisionOffset - 1] = (byte)'_';
+        BinaryPrimitives.WriteInt64BigEndian(key[SubRevisionOffset..], sub);
     }
 }

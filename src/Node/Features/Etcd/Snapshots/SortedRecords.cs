@@ -5,7 +5,7 @@ using Microsoft.Win32.SafeHandles;
 namespace RaftCluster.Node.Features.Etcd.Snapshots;
 
 /// <summary>The disk has no space for the temporary file of <see cref="SortedRecords"/>.</summary>
-internal sealed class NoRoomException() : Exception("the disk has no room for the rows while they are sorted");
+internal sealed class NoDiskSpaceException() : Exception("the disk has no room for the rows while they are sorted");
 
 /// <summary>
 /// An external merge sort of records by number, for etcd snapshots. Records that do not fit in memory are written to a
@@ -13,14 +13,14 @@ internal sealed class NoRoomException() : Exception("the disk has no room for th
 /// nothing is left however the process ends.
 /// </summary>
 /// <param name="folder">Where the file is made when one is needed.</param>
-/// <param name="most">How many bytes are kept in memory.</param>
-/// <param name="hasRoom">Whether the disk has space for this many more bytes.</param>
-internal sealed class SortedRecords(string folder, int most, Func<long, bool> hasRoom) : IDisposable
+/// <param name="maxMemory">How many bytes are kept in memory.</param>
+/// <param name="hasDiskSpace">Whether the disk has space for this many more bytes.</param>
+internal sealed class SortedRecords(string folder, int maxMemory, Func<long, bool> hasDiskSpace) : IDisposable
 {
     private const int HeaderLength = sizeof(long) + sizeof(int);
 
     private readonly List<(long Number, int At, int Length)> _index = [];
-    private readonly List<(long Start, long End)> _parts = [];
+    private readonly List<(long Start, long End)> _runs = [];
     private byte[] _memory = [];
     private int _used;
     private SafeFileHandle? _file;
@@ -32,14 +32,14 @@ internal sealed class SortedRecords(string folder, int most, Func<long, bool> ha
     /// <returns>The buffer for its bytes, which the caller must fill before adding another record.</returns>
     public Span<byte> Add(long number, int length)
     {
-        if (_used > 0 && _used + length > most)
+        if (_used > 0 && _used + length > maxMemory)
         {
             Spill();
         }
 
         if (_memory.Length - _used < length)
         {
-            Array.Resize(ref _memory, Math.Max(_used + length, Math.Min(most, Math.Max(2 * _memory.Length, 64 << 10))));
+            Array.Resize(ref _memory, Math.Max(_used + length, Math.Min(maxMemory, Math.Max(2 * _memory.Length, 64 << 10))));
         }
 
         _index.Add((number, _used, length));
@@ -50,7 +50,7 @@ internal sealed class SortedRecords(string folder, int most, Func<long, bool> ha
     /// <summary>Finishes sorting. No record may be added afterwards.</summary>
     public void Complete()
     {
-        if (_parts.Count == 0)
+        if (_runs.Count == 0)
         {
             Sort();
             return;
@@ -66,7 +66,7 @@ internal sealed class SortedRecords(string folder, int most, Func<long, bool> ha
     /// </summary>
     public IEnumerable<(long Number, ReadOnlyMemory<byte> Record)> Read()
     {
-        if (_parts.Count == 0)
+        if (_runs.Count == 0)
         {
             foreach (var (number, at, length) in _index)
             {
@@ -76,20 +76,20 @@ internal sealed class SortedRecords(string folder, int most, Func<long, bool> ha
             yield break;
         }
 
-        var next = new PriorityQueue<Part, (long, int)>();
-        for (var at = 0; at < _parts.Count; at++)
+        var next = new PriorityQueue<RunReader, (long, int)>();
+        for (var at = 0; at < _runs.Count; at++)
         {
-            var part = new Part(_file!, _parts[at].Start, _parts[at].End, at);
-            part.Next();
-            next.Enqueue(part, part.Place);
+            var run = new RunReader(_file!, _runs[at].Start, _runs[at].End, at);
+            run.Next();
+            next.Enqueue(run, run.SortKey);
         }
 
-        while (next.TryPeek(out var part, out _))
+        while (next.TryPeek(out var run, out _))
         {
-            yield return (part.Number, part.Record);
-            if (part.Next())
+            yield return (run.Number, run.Record);
+            if (run.Next())
             {
-                next.DequeueEnqueue(part, part.Place);
+                next.DequeueEnqueue(run, run.SortKey);
             }
             else
             {
@@ -105,9 +105,9 @@ internal sealed class SortedRecords(string folder, int most, Func<long, bool> ha
 
     private void Spill()
     {
-        if (!hasRoom(_used + ((long)_index.Count * HeaderLength)))
+        if (!hasDiskSpace(_used + ((long)_index.Count * HeaderLength)))
         {
-            throw new NoRoomException();
+            throw new NoDiskSpaceException();
         }
 
         if (_file is null)
@@ -145,7 +145,7 @@ internal sealed class SortedRecords(string folder, int most, Func<long, bool> ha
         }
 
         Write(buffer.AsSpan(0, filled));
-        _parts.Add((start, _length));
+        _runs.Add((start, _length));
         _index.Clear();
         _used = 0;
     }
@@ -157,7 +157,7 @@ internal sealed class SortedRecords(string folder, int most, Func<long, bool> ha
     }
 
     /// <summary>Reads one sorted run of the file.</summary>
-    private sealed class Part(SafeFileHandle file, long start, long end, int order)
+    private sealed class RunReader(SafeFileHandle file, long start, long end, int order)
     {
         private byte[] _buffer = new byte[64 << 10];
         private long _next = start;
@@ -171,7 +171,7 @@ internal sealed class SortedRecords(string folder, int most, Func<long, bool> ha
         /// <summary>
         /// The merge order. Of two records with the same number, that of the earlier run comes first.
         /// </summary>
-        public (long, int) Place => (Number, order);
+        public (long, int) SortKey => (Number, order);
 
         public bool Next()
         {
@@ -180,18 +180,18 @@ internal sealed class SortedRecords(string folder, int most, Func<long, bool> ha
                 return false;
             }
 
-            Have(HeaderLength);
+            EnsureBuffered(HeaderLength);
             Number = BinaryPrimitives.ReadInt64LittleEndian(_buffer.AsSpan(_at));
             var length = BinaryPrimitives.ReadInt32LittleEndian(_buffer.AsSpan(_at + sizeof(long)));
             _at += HeaderLength;
-            Have(length);
+            EnsureBuffered(length);
             Record = _buffer.AsMemory(_at, length);
             _at += length;
             return true;
         }
 
         /// <summary>Reads from the file until the buffer has this many unread bytes.</summary>
-        private void Have(int count)
+        private void EnsureBuffered(int count)
         {
             if (_filled - _at >= count)
             {

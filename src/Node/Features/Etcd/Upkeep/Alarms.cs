@@ -23,8 +23,8 @@ internal sealed class Alarms(Http.HttpServices api)
     /// The response body for <see cref="Path"/>: the ids of the members that this node knows to have the alarm, one per
     /// line.
     /// </summary>
-    public string Show() =>
-        string.Concat(Known().Select(static id => id.ToString(CultureInfo.InvariantCulture) + "\n"));
+    public string Format() =>
+        string.Concat(KnownAlarms().Select(static id => id.ToString(CultureInfo.InvariantCulture) + "\n"));
 
     /// <summary>
     /// The ids of the members that have the alarm. A node that can't reach its leader returns those that it knows of
@@ -34,32 +34,32 @@ internal sealed class Alarms(Http.HttpServices api)
     {
         if (api.Consensus.Leadership is not { Role: not Role.Leader, Leader: { } leader })
         {
-            return Known();
+            return KnownAlarms();
         }
 
         try
         {
             using var limit = new CancellationTokenSource(_timeLimit, api.Time);
-            var lines = Encoding.ASCII.GetString(await api.Forwarder.AskAsync(leader, Path, limit.Token));
-            var told = lines.Split('\n', StringSplitOptions.RemoveEmptyEntries)
+            var lines = Encoding.ASCII.GetString(await api.Forwarder.QueryAsync(leader, Path, limit.Token));
+            var reported = lines.Split('\n', StringSplitOptions.RemoveEmptyEntries)
                 .Select(static line => ulong.Parse(line, CultureInfo.InvariantCulture));
-            return [.. told.Union(OwnDisk())];
+            return [.. reported.Union(LocalDiskAlarm())];
         }
-        catch (Exception away) when (
-            away is HttpRequestException or SocketException or IOException or OperationCanceledException
+        catch (Exception unreachable) when (
+            unreachable is HttpRequestException or SocketException or IOException or OperationCanceledException
                 or FormatException or OverflowException)
         {
-            return Known();
+            return KnownAlarms();
         }
     }
 
-    private List<ulong> Known()
+    private List<ulong> KnownAlarms()
     {
-        var members = OwnDisk().Concat(
-            api.Consensus.VotersWithoutRoom.Select(static voter => EtcdHeaders.IdOf(voter.Member.Id)));
+        var members = LocalDiskAlarm().Concat(
+            api.Consensus.VotersLowOnSpace.Select(static voter => EtcdHeaders.IdOf(voter.Member.Id)));
         using var rows = api.Session.Read();
         return [.. Notes.IsOverQuota(rows) ? members.Union([EtcdHeaders.IdOf(api.Options.Node)]) : members];
     }
 
-    private ulong[] OwnDisk() => api.Space?.Look().IsLow == true ? [EtcdHeaders.IdOf(api.Options.Node)] : [];
+    private ulong[] LocalDiskAlarm() => api.Space?.GetRecent().IsLow == true ? [EtcdHeaders.IdOf(api.Options.Node)] : [];
 }

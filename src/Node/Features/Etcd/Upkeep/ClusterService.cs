@@ -24,8 +24,8 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
 
     /// <summary>Lists the members.</summary>
     public async ValueTask<Reply> ListAsync(EtcdCall call, MemberListRequest request) =>
-        request.Linearizable && await rows.ConfirmAsync(call) is { } late
-            ? late
+        request.Linearizable && await rows.ConfirmAsync(call) is { } error
+            ? error
             : Reply.Of(new MemberListResponse { Header = headers.At(0), Members = { Members() } });
 
     /// <summary>
@@ -43,7 +43,7 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
         var status = api.Consensus.Status;
         if (status.Role != Role.Leader)
         {
-            return new(LeaderCalls.AskLeader);
+            return new(LeaderCalls.ForwardToLeader);
         }
 
         if (status.Members.Any(known => known.Member.Peer.Equals(peer)))
@@ -58,20 +58,20 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
         return ChangeAsync(
             call,
             new MemberChange.Add(added.Member, added.Promotion),
-            () => new MemberAddResponse { Header = headers.At(0), Member = Show(added), Members = { Members() } });
+            () => new MemberAddResponse { Header = headers.At(0), Member = ToMessage(added), Members = { Members() } });
     }
 
     /// <summary>Removes a member.</summary>
-    public ValueTask<Reply> RemoveAsync(EtcdCall call, MemberRemoveRequest request) => Find(request.ID, out var refusal) is not { } member
-        ? new(refusal)
+    public ValueTask<Reply> RemoveAsync(EtcdCall call, MemberRemoveRequest request) => Find(request.ID, out var rejection) is not { } member
+        ? new(rejection)
         : ChangeAsync(call, new MemberChange.Remove(member.Member.Id), () => new MemberRemoveResponse { Header = headers.At(0), Members = { Members() } });
 
     /// <summary>Gives a learner its vote.</summary>
     public ValueTask<Reply> PromoteAsync(EtcdCall call, MemberPromoteRequest request) 
 {
-if (Find(request.ID, out var refusal) is not { } member)
+if (Find(request.ID, out var rejection) is not { } member)
 {
-return new(refusal);
+return new(rejection);
 }
 
 if (member.Configured.Role != MemberRole.Learner)
@@ -93,9 +93,9 @@ if (ReadPeer(request.PeerURLs) is not { } peer)
 return new(EtcdStatus.BadMemberUrls);
 }
 
-if (Find(request.ID, out var refusal) is not { } member)
+if (Find(request.ID, out var rejection) is not { } member)
 {
-return new(refusal);
+return new(rejection);
 }
 
 return ChangeAsync(
@@ -111,19 +111,19 @@ return ChangeAsync(
             : null;
 
     /// <summary>Finds a member on the leader, because a follower's list may be stale.</summary>
-    private MemberStatus? Find(ulong id, out EtcdStatus refusal)
+    private MemberStatus? Find(ulong id, out EtcdStatus rejection)
     {
         var status = api.Consensus.Status;
-        refusal = status.Role == Role.Leader ? EtcdStatus.MemberNotFound : LeaderCalls.AskLeader;
+        rejection = status.Role == Role.Leader ? EtcdStatus.MemberNotFound : LeaderCalls.ForwardToLeader;
         return status.Role == Role.Leader ? status.Members.FirstOrDefault(known => HasId(known.Member, id)) : null;
     }
 
-    private static async ValueTask<Reply> ChangeAsync(EtcdCall call, MemberChange change, Func<IMessage> answer)
+    private static async ValueTask<Reply> ChangeAsync(EtcdCall call, MemberChange change, Func<IMessage> response)
     {
         await ClusterRequests.ChangeMembersAsync(call, change, body: default);
         if (call.Result is Result.MembersListed)
         {
-            return Reply.Of(answer());
+            return Reply.Of(response());
         }
 
         return (call.Result as Result.Refused)?.Problem.Code switch
@@ -133,16 +133,16 @@ return ChangeAsync(
             ProblemCode.WouldLoseQuorum => EtcdStatus.TooFewStarted,
             ProblemCode.LearnerBehind => EtcdStatus.LearnerBehind,
             ProblemCode.ChangeInProgress or ProblemCode.LeaderNotChanged => EtcdStatus.Unhealthy,
-            _ => EtcdRefusals.Of(call, call.Result),
+            _ => EtcdRejections.Of(call, call.Result),
         };
     }
 
     private IEnumerable<Messages.Member> Members() =>
-        api.Consensus.Status.Members.Select(known => Show(known.Configured));
+        api.Consensus.Status.Members.Select(known => ToMessage(known.Configured));
 
-    private Messages.Member Show(ConfiguredMember known)
+    private Messages.Member ToMessage(ConfiguredMember known)
     {
-        var shown = new Messages.Member
+        var message = new Messages.Member
         {
             ID = EtcdHeaders.IdOf(known.Id),
             PeerURLs = { $"{Scheme}://{known.Member.Peer}" },
@@ -150,13 +150,13 @@ return ChangeAsync(
         if (UnstartedMember.Is(known))
         {
             // etcd's tools recognize a member that has not started by its empty name.
-            shown.IsLearner = known.Promotion != Promotion.Auto;
-            return shown;
+            message.IsLearner = known.Promotion != Promotion.Auto;
+            return message;
         }
 
-        shown.Name = known.Id;
-shown.IsLearner = !known.IsVoter;
-        shown.ClientURLs.Add(Addresses.Show(known.Member.Url));
-        return shown;
+        message.Name = known.Id;
+message.IsLearner = !known.IsVoter;
+        message.ClientURLs.Add(Addresses.Format(known.Member.Url));
+        return message;
     }
 }

@@ -17,21 +17,21 @@ internal sealed class HealthService(NodeServices api)
 
     // As in etcd, a node without a leader counts as serving, so that a probe does not restart it when other nodes are
     // down.
-    private ServingStatus Now => api.Health.IsStopping ? ServingStatus.NotServing : ServingStatus.Serving;
+    private ServingStatus CurrentStatus => api.Health.IsStopping ? ServingStatus.NotServing : ServingStatus.Serving;
 
     /// <summary>
     /// Reports whether this node is serving. There is one state for all services, under the empty name.
     /// </summary>
     public ValueTask<Reply> CheckAsync(EtcdCall call, HealthCheckRequest request) =>
-        new(request.Service.Length > 0 ? _unknown : Reply.Of(new HealthCheckResponse { Status = Now }));
+        new(request.Service.Length > 0 ? _unknown : Reply.Of(new HealthCheckResponse { Status = CurrentStatus }));
 
     /// <summary>Sends the state now, and whenever it changes.</summary>
     public async ValueTask<EtcdStatus> WatchAsync(EtcdCall call, IEtcdStream stream)
     {
-        var (isKnown, fault) = await ReadServiceAsync(call, stream);
-        if (fault is not null)
+        var (isKnown, error) = await ReadServiceAsync(call, stream);
+        if (error is not null)
         {
-            return fault;
+            return error;
         }
 
         using var end = CancellationTokenSource.CreateLinkedTokenSource(call.Aborted);
@@ -51,8 +51,8 @@ internal sealed class HealthService(NodeServices api)
     private static async ValueTask<(bool IsKnown, EtcdStatus? Fault)> ReadServiceAsync(
         EtcdCall call, IEtcdStream stream)
     {
-        var (request, fault) = await stream.ReadAsync(HealthCheckRequest.Parser, call.Aborted);
-        return request is null ? (false, fault ?? EtcdStatus.NoMessage) : (request.Service.Length == 0, null);
+        var (request, error) = await stream.ReadAsync(HealthCheckRequest.Parser, call.Aborted);
+        return request is null ? (false, error ?? EtcdStatus.NoMessage) : (request.Service.Length == 0, null);
     }
 
     /// <summary>
@@ -75,14 +75,14 @@ internal sealed class HealthService(NodeServices api)
 
     private async ValueTask<EtcdStatus> ReportAsync(EtcdCall call, IEtcdStream stream, bool isKnown)
     {
-        var told = ServingStatus.Unknown;
+        var lastSent = ServingStatus.Unknown;
         while (true)
         {
-            var now = isKnown ? Now : ServingStatus.ServiceUnknown;
-            if (now != told)
+            var now = isKnown ? CurrentStatus : ServingStatus.ServiceUnknown;
+            if (now != lastSent)
             {
                 await stream.WriteAsync(new HealthCheckResponse { Status = now });
-                told = now;
+                lastSent = now;
             }
 
             if (api.Health.IsStopping)

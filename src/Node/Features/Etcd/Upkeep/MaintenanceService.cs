@@ -30,14 +30,14 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
     {
         var alarms = await _alarms.FindAsync();
         var status = api.Consensus.Status;
-        var bytes = api.Store.Figures.Families.Sum(static family => family.FileBytes + family.MemoryBytes);
-        var answer = new StatusResponse
+        var bytes = api.Store.Statistics.Families.Sum(static family => family.FileBytes + family.MemoryBytes);
+        var response = new StatusResponse
         {
             Header = Header(),
             Version = api.Options.EtcdVersion.ToString(),
             DbSize = bytes,
             DbSizeInUse = bytes,
-            DbSizeQuota = api.Space?.Room is { } room ? bytes + Math.Max(0, room.Free - room.Reserve - room.Working) : 0,
+            DbSizeQuota = api.Space?.Current is { } space ? bytes + Math.Max(0, space.Free - space.Reserve - space.Working) : 0,
             DowngradeInfo = new DowngradeInfo(),
             Leader = status.Leader is { } leads ? EtcdHeaders.IdOf(leads.Id) : 0,
             RaftIndex = (ulong)status.CommitIndex,
@@ -48,12 +48,12 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
         };
         if (status.Leader is null)
         {
-            answer.Errors.Add(EtcdStatus.NoLeader.Text);
+            response.Errors.Add(EtcdStatus.NoLeader.Text);
         }
 
-        answer.Errors.AddRange(
+        response.Errors.AddRange(
             alarms.Select(static member => FormattableString.Invariant($"memberID:{member} alarm:NOSPACE ")));
-        return Reply.Of(answer);
+        return Reply.Of(response);
     }
 
     /// <summary>
@@ -69,9 +69,9 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
         IEnumerable<ulong> members = request.Alarm == AlarmType.Corrupt ? [] : await _alarms.FindAsync();
         if (request.Action == AlarmRequest.Types.AlarmAction.Deactivate)
         {
-            if ((call.Refuse(Right.Admin) ?? await DisarmAsync(call, request)) is { } refusal)
+            if ((call.CheckRight(Right.Admin) ?? await DisarmAsync(call, request)) is { } rejection)
             {
-                return refusal;
+                return rejection;
             }
 
             // The response lists the alarms that ended. The alarm of a low disk stays.
@@ -99,7 +99,7 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
     {
         using var rows = api.Session.Read();
         var revision = request.Revision > 0 ? request.Revision : rows.Position.Revision;
-        return RangeAnswer.CheckRevision(rows, revision) ?? Reply.Of(new HashKVResponse
+        return RangeResponses.CheckRevision(rows, revision) ?? Reply.Of(new HashKVResponse
         {
             Header = headers.At(rows.Position.Revision),
             Hash = await HashOfAsync(rows, revision, call.Aborted),
@@ -123,18 +123,18 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
         }
 
         await LeadershipRequests.TransferAsync(
-            call.Asking(new("Maintenance/MoveLeader", MoveLeaderResponse.Parser), request), to.Member.Id, []);
+            call.ForwardAs(new("Maintenance/MoveLeader", MoveLeaderResponse.Parser), request), to.Member.Id, []);
         return call.Result switch
         {
             Result.Led => Reply.Of(new MoveLeaderResponse { Header = Header() }),
             Result.Refused { Problem.Code: ProblemCode.LeaderNotChanged } => EtcdStatus.BadTransferee,
-            var other => EtcdRefusals.Of(call, other),
+            var other => EtcdRejections.Of(call, other),
         };
     }
 
     private async ValueTask<EtcdStatus?> DisarmAsync(EtcdCall call, AlarmRequest request) =>
         request.Alarm == AlarmType.Nospace
-        ? (await proposals.ProposeAsync(EntryCodec.EncodeTransaction(Notes.ForgetRefusal), call)).Refusal
+        ? (await proposals.ProposeAsync(EntryCodec.EncodeTransaction(Notes.ForgetRejection), call)).Refusal
         : null;
 
     private ResponseHeader Header() => headers.At(api.Store.Applied.Revision);
@@ -157,7 +157,7 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
             hash.Append(numbers);
             if (pace.IsLate)
             {
-                await pace.GoOnAsync(aborted);
+                await pace.YieldAsync(aborted);
             }
         }
 

@@ -21,33 +21,33 @@ internal sealed class MigrationService(EtcdProposals proposals)
     /// <summary>Writes changes in their order, up to the first revision that is rejected.</summary>
     public async ValueTask<Reply> ImportAsync(EtcdCall call, ImportRequest request)
     {
-        if (Check(request, call.Node.Options.EtcdMaxRequest) is { } fault)
+        if (Check(request, call.Node.Options.EtcdMaxRequest) is { } error)
         {
-            return fault;
+            return error;
         }
 
         var transaction = Transaction.Of([.. request.Changes.Select(static change => new Operation.Import(
             TableNames.KeyValue, change.Key.Memory, change.Value.Memory, change.Lease, change.Version,
             change.BeginsRevision))]);
-        var (outcome, refusal) = await proposals.ProposeAsync(EntryCodec.EncodeTransaction(transaction), call);
+        var (outcome, rejection) = await proposals.ProposeAsync(EntryCodec.EncodeTransaction(transaction), call);
         if (outcome is Outcome.Transacted done)
         {
             return Reply.Of(new ImportResponse { Written = done.Results.Length });
         }
 
-        return refusal == EtcdStatus.NotCapable ? _tooOld : refusal!;
+        return rejection == EtcdStatus.NotCapable ? _tooOld : rejection!;
     }
 
-    private static EtcdStatus? Check(ImportRequest request, int longest) =>
+    private static EtcdStatus? Check(ImportRequest request, int maxLength) =>
         request.Changes.Count > Transaction.MaximumOperations
         ? EtcdStatus.TooManyOperations
-        : request.Changes.Select(change => Check(change, longest)).FirstOrDefault(static fault => fault is not null);
+        : request.Changes.Select(change => Check(change, maxLength)).FirstOrDefault(static error => error is not null);
 
-    private static EtcdStatus? Check(ImportedChange change, int longest) => change switch
+    private static EtcdStatus? Check(ImportedChange change, int maxLength) => change switch
     {
         { Key.IsEmpty: true } => EtcdStatus.EmptyKey,
-        { Key.Length: > FieldLimits.LongestKey } => EtcdStatus.RequestTooLarge,
-        _ when change.Key.Length + change.Value.Length > longest => EtcdStatus.RequestTooLarge,
+        { Key.Length: > FieldLimits.MaximumLongKeyLength } => EtcdStatus.RequestTooLarge,
+        _ when change.Key.Length + change.Value.Length > maxLength => EtcdStatus.RequestTooLarge,
         { Lease: < 0 } => EtcdStatus.LeaseNotFound,
         { Version: < 0 or > Operation.Import.HighestVersion } => _badVersion,
         _ => null,

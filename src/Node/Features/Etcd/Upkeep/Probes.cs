@@ -23,47 +23,47 @@ internal sealed class Probes(Http.HttpServices api)
     private readonly Alarms _alarms = new(api);
 
     /// <summary>Whether a request is for one of these endpoints.</summary>
-    public static bool Is(HttpRequest request, string path) =>
+    public static bool Matches(HttpRequest request, string path) =>
         path is Version or Health or Alarms.Path or LiveRead or LocalRead or QuorumRead or Corruption or Voter
         && HttpMethods.IsGet(request.Method);
 
     /// <summary>Handles such a request.</summary>
-    public async ValueTask AnswerAsync(HttpContext http, string path)
+    public async ValueTask RespondAsync(HttpContext http, string path)
     {
         switch (path)
         {
             case Version:
                 var version = api.Options.EtcdVersion;
-                await ShowAsync(http, isWell: true, "application/json",
+                await WriteAsync(http, isHealthy: true, "application/json",
                     $$"""{"etcdserver":"{{version}}","etcdcluster":"{{version}}"}""");
                 break;
             case Health:
-                var reason = await FindFaultAsync(http.Request.Query);
+                var reason = await CheckHealthAsync(http.Request.Query);
                 var health = reason is null ? "true" : "false";
-                await ShowAsync(
+                await WriteAsync(
                     http, reason is null, "application/json", $$"""{"health":"{{health}}","reason":"{{reason}}"}""");
                 break;
             case Alarms.Path:
-                await ShowAsync(http, isWell: true, "text/plain", _alarms.Show());
+                await WriteAsync(http, isHealthy: true, "text/plain", _alarms.Format());
                 break;
             default:
-                await ShowCheckAsync(http, path);
+                await WriteCheckAsync(http, path);
                 break;
         }
     }
 
-    private static async ValueTask ShowAsync(HttpContext http, bool isWell, string type, string text)
+    private static async ValueTask WriteAsync(HttpContext http, bool isHealthy, string type, string text)
     {
-        http.Response.StatusCode = isWell ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
+        http.Response.StatusCode = isHealthy ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
         http.Response.ContentType = type;
         http.Response.Headers.CacheControl = "no-store";
         _ = await http.Response.BodyWriter.WriteAsync(Encoding.ASCII.GetBytes(text));
     }
 
-    private async ValueTask ShowCheckAsync(HttpContext http, string path)
+    private async ValueTask WriteCheckAsync(HttpContext http, string path)
     {
         // A node that finds its data damaged exits, so one that responds passes data_corruption.
-        var wrong = path switch
+        var failure = path switch
         {
             QuorumRead => await TryReadAsync(),
             LocalRead when api.Consensus.Leadership.IsRebuilding => "this node is being rebuilt",
@@ -72,11 +72,11 @@ internal sealed class Probes(Http.HttpServices api)
         };
         var name = path[(path.LastIndexOf('/') + 1)..];
         var passed = http.Request.Query.ContainsKey("verbose") ? $"[+]{name} ok\nok\n" : "ok\n";
-        await ShowAsync(http, wrong is null, "text/plain", wrong is null ? passed : $"[-]{name} failed: {wrong}\n");
+        await WriteAsync(http, failure is null, "text/plain", failure is null ? passed : $"[-]{name} failed: {failure}\n");
     }
 
     /// <returns>The reason that <c>/health</c> gives; null when the node is healthy.</returns>
-    private async ValueTask<string?> FindFaultAsync(IQueryCollection query)
+    private async ValueTask<string?> CheckHealthAsync(IQueryCollection query)
     {
         if (!query["exclude"].Contains("NOSPACE") && await _alarms.FindAsync() is [_, ..])
         {
@@ -94,8 +94,8 @@ internal sealed class Probes(Http.HttpServices api)
             return "RAFT NO LEADER";
         }
 
-        using var deadline = Deadline.Start(EtcdLimits.LongestWait, api.Time);
-        return await api.Session.ConfirmAsync(deadline) == Passage.Open
+        using var deadline = Deadline.Start(EtcdLimits.MaxWait, api.Time);
+        return await api.Session.ConfirmAsync(deadline) == ReadGateResult.Open
             ? null
             : "RANGE ERROR:etcdserver: request timed out";
     }

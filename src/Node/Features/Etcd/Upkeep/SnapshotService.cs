@@ -19,26 +19,26 @@ namespace RaftCluster.Node.Features.Etcd.Upkeep;
 internal sealed class SnapshotService(NodeServices api, EtcdHeaders headers)
 {
     /// <summary>How many bytes of rows are sorted in memory.</summary>
-    private const int MostInMemory = 32 << 20;
+    private const int MaxInMemory = 32 << 20;
 
     private static readonly TimeSpan _period = TimeSpan.FromSeconds(1);
 
     /// <summary>Sends the file, followed by its SHA-256, which etcd's tools expect.</summary>
     public async ValueTask<EtcdStatus> SaveAsync(EtcdCall call, IEtcdStream stream)
     {
-        using (call.Deadline.EndWith(call.Aborted))
+        using (call.Deadline.ExpireWith(call.Aborted))
         {
-            var (request, fault) = await stream.ReadAsync(SnapshotRequest.Parser, call.Deadline.Token);
+            var (request, error) = await stream.ReadAsync(SnapshotRequest.Parser, call.Deadline.Token);
             if (request is null)
             {
-                return fault ?? new EtcdStatus(StatusCode.Internal, "grpc: a request message is expected");
+                return error ?? new EtcdStatus(StatusCode.Internal, "grpc: a request message is expected");
             }
 
             await stream.EndReadingAsync(call.Deadline.Token);
         }
 
         // A client that stops reading must not keep the backup slot and the disk space.
-        await using var clock = api.Time.CreateTimer(static stream => ((IEtcdStream)stream!).AbortIfStalled(EtcdLimits.LongestStall), stream, _period, _period);
+        await using var stallTimer = api.Time.CreateTimer(static stream => ((IEtcdStream)stream!).AbortIfStalled(EtcdLimits.MaxStall), stream, _period, _period);
         if (!api.Backups.TryEnter())
         {
             return EtcdStatus.TooManyRequests;
@@ -46,12 +46,12 @@ internal sealed class SnapshotService(NodeServices api, EtcdHeaders headers)
 
         try
         {
-            using var rows = new SortedRecords(api.Options.Data, MostInMemory, HasRoom);
+            using var rows = new SortedRecords(api.Options.Data, MaxInMemory, HasDiskSpace);
             var (file, revision) = await Task.Run(() => LayOut(rows, call.Aborted), call.Aborted);
             await SendAsync(file, headers.At(revision), stream);
             return EtcdStatus.Ok;
         }
-        catch (NoRoomException)
+        catch (NoDiskSpaceException)
         {
             return EtcdStatus.NoSpace;
         }
@@ -80,16 +80,16 @@ internal sealed class SnapshotService(NodeServices api, EtcdHeaders headers)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         var left = file.Length;
-        foreach (var piece in file.Read())
+        foreach (var chunk in file.Read())
         {
-            hash.AppendData(piece.Span);
-            left -= piece.Length;
-            await stream.WriteAsync(new SnapshotResponse { Header = header, RemainingBytes = (ulong)left, Blob = UnsafeByteOperations.UnsafeWrap(piece) });
+            hash.AppendData(chunk.Span);
+            left -= chunk.Length;
+            await stream.WriteAsync(new SnapshotResponse { Header = header, RemainingBytes = (ulong)left, Blob = UnsafeByteOperations.UnsafeWrap(chunk) });
         }
 
         await stream.WriteAsync(new SnapshotResponse { Header = header, Blob = UnsafeByteOperations.UnsafeWrap(hash.GetHashAndReset()) });
     }
 
     /// <summary>Whether the disk has space for this many more bytes, beyond its reserve.</summary>
-    private bool HasRoom(long bytes) => api.Space?.Look() is not { Reserve: > 0 } room || room.Free - bytes >= room.Reserve + room.Working;
+    private bool HasDiskSpace(long bytes) => api.Space?.GetRecent() is not { Reserve: > 0 } space || space.Free - bytes >= space.Reserve + space.Working;
 }

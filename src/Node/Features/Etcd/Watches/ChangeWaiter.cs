@@ -42,7 +42,7 @@ _events = new WatchEvents(budget);
                 return step.Events;
             }
 
-            if (step.Refusal is not null)
+            if (step.Rejection is not null)
             {
                 await _budget!.WaitAsync(stop);
             }

@@ -16,9 +16,9 @@ internal sealed class Watch : IDisposable
     private const int Overhead = 1200;
 
     /// <summary>The request, the range, the filter and the hub's index each have the key.</summary>
-    private const int CopiesOfKey = 4;
+    private const int ReplicasOfKey = 4;
 
-    private readonly bool _isMute;
+    private readonly bool _filtersAll;
     private int _isDue;
 
     /// <param name="hub">The node's changes.</param>
@@ -31,9 +31,9 @@ internal sealed class Watch : IDisposable
         Id = id;
 Start = start;
 Keys = KeyRanges.Of(request.Key, request.RangeEnd);
-        WantsBefore = request.PrevKv;
+        WantsPrevious = request.PrevKv;
 WantsProgress = request.ProgressNotify;
-MaySplit = request.Fragment;
+AllowsFragments = request.Fragment;
         var operations = new List<ChangeOperation>();
         if (!request.Filters.Contains(WatchCreateRequest.Types.FilterType.Noput))
         {
@@ -45,7 +45,7 @@ MaySplit = request.Fragment;
             operations.Add(ChangeOperation.Delete);
         }
 
-        _isMute = operations.Count == 0;
+        _filtersAll = operations.Count == 0;
         var filter = new ChangeFilter(TableNames.KeyValue, PrefixOf(Keys), [.. operations]);
         Cursor = new ChangeCursor(hub, filter, start, wake: () => wake(this)) { Keys = Keys };
     }
@@ -72,16 +72,16 @@ MaySplit = request.Fragment;
     public int Rejections { get; set; }
 
     /// <summary>Whether events include the previous row.</summary>
-    public bool WantsBefore { get; }
+    public bool WantsPrevious { get; }
 
     /// <summary>Whether the client requested periodic progress notifications.</summary>
     public bool WantsProgress { get; }
 
     /// <summary>Whether the events of one revision may come in several messages.</summary>
-    public bool MaySplit { get; }
+    public bool AllowsFragments { get; }
 
     /// <summary>Whether it wants a change that its cursor yields.</summary>
-    public bool Wants(IChangeWalk change) => !_isMute && Keys.Has(change.Key);
+    public bool Wants(IChangeIterator change) => !_filtersAll && Keys.Contains(change.Key);
 
     /// <summary>
     /// Whether a progress notification for a revision may be sent. The client resumes after that revision, which must
@@ -90,7 +90,7 @@ MaySplit = request.Fragment;
     public bool HasReached(long revision) => revision >= Start - 1 && Cursor.HasPassed(revision);
 
     /// <summary>The memory that a watch takes.</summary>
-    public static long CostOf(WatchCreateRequest request) => Overhead + ((long)CopiesOfKey * request.CalculateSize());
+    public static long CostOf(WatchCreateRequest request) => Overhead + ((long)ReplicasOfKey * request.CalculateSize());
 
     /// <inheritdoc/>
     public void Dispose()
@@ -100,10 +100,10 @@ MaySplit = request.Fragment;
     }
 
     /// <summary>Marks the watch as having work to do; false if it was marked already.</summary>
-    public bool BecomesDue() => Interlocked.Exchange(ref _isDue, 1) == 0;
+    public bool TryMarkDue() => Interlocked.Exchange(ref _isDue, 1) == 0;
 
     /// <summary>Clears that mark, before the work is done.</summary>
-    public void Begin() => Volatile.Write(ref _isDue, 0);
+    public void ClearDue() => Volatile.Write(ref _isDue, 0);
 
     /// <summary>The common prefix of all keys in a range, as far as the bounds determine it.</summary>
     private static byte[] PrefixOf(KeyRange keys)

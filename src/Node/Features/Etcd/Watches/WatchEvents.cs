@@ -12,9 +12,9 @@ namespace RaftCluster.Node.Features.Etcd.Watches;
 /// <param name="HasMore">Whether more events are available now.</param>
 /// <param name="Compacted">The revision from which the client can watch again, when this watch must end; otherwise
 /// 0.</param>
-/// <param name="Refusal">Why the next revision got no memory; null when it did.</param>
+/// <param name="Rejection">Why the next revision got no memory; null when it did.</param>
 internal readonly record struct WatchStep(
-    List<Event> Events, bool HasMore, long Compacted = 0, EtcdStatus? Refusal = null);
+    List<Event> Events, bool HasMore, long Compacted = 0, EtcdStatus? Rejection = null);
 
 /// <summary>Converts the changes that a watch's cursor yields into etcd's events. Not thread-safe.</summary>
 /// <param name="budget">Counts their memory; null for a watch of a few small rows.</param>
@@ -26,9 +26,9 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
     private Watch _watch = null!;
     private List<Event> _events = [];
     private long _bytes;
-    private bool _isRest;
+    private bool _isContinuation;
     private long _failedAt;
-    private EtcdStatus? _refusal;
+    private EtcdStatus? _rejection;
 
     /// <inheritdoc/>
     public bool IsFull => _bytes >= SliceBytes || _failedAt > 0;
@@ -41,16 +41,16 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
         var cursor = watch.Cursor;
         _watch = watch;
 _bytes = 0;
-_isRest = cursor.IsInside;
+_isContinuation = cursor.IsInsideTransaction;
 _failedAt = 0;
-_refusal = null;
+_rejection = null;
         var events = _events;
         FeedStep step;
         do
         {
             step = await cursor.ReadAsync(this, stop);
         }
-        while (step == FeedStep.More && cursor.IsInside && _failedAt == 0 && !watch.MaySplit);
+        while (step == FeedStep.More && cursor.IsInsideTransaction && _failedAt == 0 && !watch.AllowsFragments);
 
         _events = [];
         if (step == FeedStep.Compacted)
@@ -64,7 +64,7 @@ _refusal = null;
         }
 
         // Send the earlier revisions first. The one that failed is then retried alone.
-        _ = events.RemoveAll(made => made.Kv.ModRevision == _failedAt);
+        _ = events.RemoveAll(watchEvent => watchEvent.Kv.ModRevision == _failedAt);
         cursor.MoveTo(_failedAt);
         if (events.Count > 0)
         {
@@ -72,60 +72,60 @@ _refusal = null;
         }
 
         // "Compacted" makes a client read the rows again, which is the only way past that revision.
-        var isBusy = _refusal == EtcdStatus.TooManyRequests;
-        return new WatchStep([], HasMore: isBusy, Compacted: isBusy ? 0 : _failedAt + 1, _refusal);
+        var isBusy = _rejection == EtcdStatus.TooManyRequests;
+        return new WatchStep([], HasMore: isBusy, Compacted: isBusy ? 0 : _failedAt + 1, _rejection);
     }
 
     /// <inheritdoc/>
-    public bool Take(IChangeWalk change)
+    public bool Receive(IChangeIterator change)
     {
         if (_failedAt > 0 || !_watch.Wants(change))
         {
             return _failedAt == 0;
         }
 
-        var before = _watch.WantsBefore ? change.ReadBefore() : null;
-        if (_watch.WantsBefore && before is null && change.Kind != ChangeOperation.Insert)
+        var before = _watch.WantsPrevious ? change.ReadBefore() : null;
+        if (_watch.WantsPrevious && before is null && change.Kind != ChangeOperation.Insert)
         {
             // Without the previous row, the client would mistake an update for an insert.
             _failedAt = change.Revision;
             return false;
         }
 
-        var made = EventOf(change, before);
-        var bytes = ResponseMeter.SizeOf(made.Kv) + (made.PrevKv is null ? 0 : ResponseMeter.SizeOf(made.PrevKv));
+        var watchEvent = EventOf(change, before);
+        var bytes = ResponseMeter.SizeOf(watchEvent.Kv) + (watchEvent.PrevKv is null ? 0 : ResponseMeter.SizeOf(watchEvent.PrevKv));
 
         // A revision whose first fragments were sent can't be restarted, so it is not subject to the budget. Its rest
         // is read one slice at a time.
-        if (!_isRest && budget?.Spend(bytes) is { } refusal)
+        if (!_isContinuation && budget?.Charge(bytes) is { } rejection)
         {
             _failedAt = change.Revision;
-_refusal = refusal;
+_rejection = rejection;
             return false;
         }
 
         _bytes += bytes;
-        _events.Add(made);
-        return !_watch.MaySplit || !IsFull;
+        _events.Add(watchEvent);
+        return !_watch.AllowsFragments || !IsFull;
     }
 
     /// <inheritdoc/>
     public void EndTransaction()
     {
         // End the slice after a fragmented revision, because other watches have waited for all its fragments.
-        _bytes = _isRest ? SliceBytes : _bytes;
+        _bytes = _isContinuation ? SliceBytes : _bytes;
     }
 
-    private static Event EventOf(IChangeWalk walk, Row? before)
+    private static Event EventOf(IChangeIterator change, Row? before)
     {
-        var made = walk.Kind == ChangeOperation.Delete || walk.ReadAfter() is not { } after
+        var watchEvent = change.Kind == ChangeOperation.Delete || change.ReadAfter() is not { } after
             ? new Event
             {
                 Type = Event.Types.EventType.Delete,
-                Kv = new KeyValue { Key = ByteString.CopyFrom(walk.Key), ModRevision = walk.Revision },
+                Kv = new KeyValue { Key = ByteString.CopyFrom(change.Key), ModRevision = change.Revision },
             }
-            : new Event { Kv = RangeAnswer.Show(after) };
-        made.PrevKv = before is null ? null : RangeAnswer.Show(before);
-        return made;
+            : new Event { Kv = RangeResponses.ToKeyValue(after) };
+        watchEvent.PrevKv = before is null ? null : RangeResponses.ToKeyValue(before);
+        return watchEvent;
     }
 }

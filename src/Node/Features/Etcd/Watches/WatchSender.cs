@@ -23,34 +23,34 @@ internal sealed class WatchSender(EtcdHeaders headers, IEtcdStream stream, Respo
     {
         try
         {
-            WatchResponse? answer = null;
+            WatchResponse? response = null;
             var size = 0L;
             WatchStep step;
             do
             {
                 step = await _events.ReadAsync(watch, stop);
-                foreach (var made in step.Events)
+                foreach (var watchEvent in step.Events)
                 {
-                    var length = watch.MaySplit ? CodedOutputStream.ComputeMessageSize(made) + 1 : 0;
-                    if (answer is not null && size + length > EtcdLimits.LongestFragment)
+                    var length = watch.AllowsFragments ? CodedOutputStream.ComputeMessageSize(watchEvent) + 1 : 0;
+                    if (response is not null && size + length > EtcdLimits.MaxFragmentLength)
                     {
-                        answer.Fragment = made.Kv.ModRevision == answer.Events[^1].Kv.ModRevision;
-                        answer.Header = headers.At(answer.Events[^1].Kv.ModRevision);
-                        await stream.WriteAsync(answer);
-                        answer = null;
+                        response.Fragment = watchEvent.Kv.ModRevision == response.Events[^1].Kv.ModRevision;
+                        response.Header = headers.At(response.Events[^1].Kv.ModRevision);
+                        await stream.WriteAsync(response);
+                        response = null;
 size = 0;
                     }
 
-                    (answer ??= new WatchResponse { WatchId = watch.Id }).Events.Add(made);
+                    (response ??= new WatchResponse { WatchId = watch.Id }).Events.Add(watchEvent);
                     size += length;
                 }
             }
-            while (watch.Cursor.IsInside && step.Compacted == 0);
+            while (watch.Cursor.IsInsideTransaction && step.Compacted == 0);
 
-            if (answer is not null && step.Compacted == 0)
+            if (response is not null && step.Compacted == 0)
             {
-                answer.Header = headers.At(watch.Cursor.Next - 1);
-                await stream.WriteAsync(answer);
+                response.Header = headers.At(watch.Cursor.Next - 1);
+                await stream.WriteAsync(response);
             }
 
             return step;

@@ -18,11 +18,11 @@ internal sealed partial class WatchStream
             {
                 // Wait for space before reading, so that the queue always accepts a request whose memory is reserved.
                 _ = await _requests.Writer.WaitToWriteAsync(end);
-                var (request, fault) = await stream.ReadAsync(_parser, end);
+                var (request, error) = await stream.ReadAsync(_parser, end);
                 if (request is null)
                 {
                     // A client that has finished sending may still receive.
-                    _fault = fault;
+                    _error = error;
                     Wake();
                     return;
                 }

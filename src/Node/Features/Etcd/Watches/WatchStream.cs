@@ -22,7 +22,7 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
     private const long All = -1;
 
     /// <summary>How many requests are queued, and handled in one batch.</summary>
-    private const int MostTogether = 64;
+    private const int MaxBatch = 64;
 
     /// <summary>The interval for checking that there is a leader, and for progress notifications.</summary>
     private static readonly TimeSpan _period = TimeSpan.FromSeconds(1);
@@ -30,7 +30,7 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
     /// <summary>The denial as etcd formats it in a cancel reason.</summary>
     private static readonly string _denied = $"rpc error: code = PermissionDenied desc = {EtcdStatus.PermissionDenied.Text}";
 
-    private static readonly TimeSpan _soon = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan _retryDelay = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan _maxRetryDelay = TimeSpan.FromMilliseconds(1280);
 
     private readonly ChangeHub _hub = api.Feeds;
@@ -38,11 +38,11 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
     private readonly Dictionary<long, Watch> _watches = [];
 
     /// <summary>Bounded, so that a client that sends requests faster than it reads responses has to wait.</summary>
-    private readonly Channel<Received> _requests = Channel.CreateBounded<Received>(MostTogether);
+    private readonly Channel<Received> _requests = Channel.CreateBounded<Received>(MaxBatch);
 
     private readonly ConcurrentQueue<Watch> _due = new();
     private readonly Channel<bool> _signal = Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
-    private EtcdStatus? _fault;
+    private EtcdStatus? _error;
 
     /// <summary>
     /// The newest watch's reservation, which would leak if the stream ended while that watch is being created.
@@ -52,7 +52,7 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
     /// <summary>
     /// Whether the periodic work is due. With thousands of watches it is too expensive to do for each event.
     /// </summary>
-    private volatile bool _isTime;
+    private volatile bool _isTickDue;
     private long _nextId;
     private long? _leaderlessSince;
 
@@ -72,7 +72,7 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
 
         using var end = CancellationTokenSource.CreateLinkedTokenSource(call.Aborted);
         var period = _hub.Limits.ProgressInterval < _period ? _hub.Limits.ProgressInterval : _period;
-        await using var clock = _hub.Time.CreateTimer(static stream => ((WatchStream)stream!).Tick(), this, period, period);
+        await using var timer = _hub.Time.CreateTimer(static stream => ((WatchStream)stream!).Tick(), this, period, period);
         var receiving = ReceiveAsync(end.Token);
         try
         {
@@ -80,9 +80,9 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
             {
                 await foreach (var _ in _signal.Reader.ReadAllAsync(call.Aborted))
                 {
-                    if ((_fault ?? Over() ?? await RenewAsync()) is { } over)
+                    if ((_error ?? CheckEnd() ?? await RecheckAccessAsync()) is { } endStatus)
                     {
-                        return over;
+                        return endStatus;
                     }
 
                     await ServeAsync();
@@ -114,8 +114,8 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
 
     private void Tick()
     {
-        stream.AbortIfStalled(EtcdLimits.LongestStall);
-        _isTime = true;
+        stream.AbortIfStalled(EtcdLimits.MaxStall);
+        _isTickDue = true;
         Wake();
     }
 
@@ -124,14 +124,14 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
     /// restricted.
     /// </summary>
     /// <returns>The status that ends the stream; null to continue.</returns>
-    private async ValueTask<EtcdStatus?> RenewAsync()
+    private async ValueTask<EtcdStatus?> RecheckAccessAsync()
     {
-        if (!_isTime)
+        if (!_isTickDue)
         {
             return null;
         }
 
-        if (!call.TryRenew(out var now))
+        if (!call.TryRefreshCaller(out var now))
         {
             return EtcdStatus.InvalidToken;
         }
@@ -139,7 +139,7 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
         if (now != call.Caller)
         {
             call.Caller = now;
-            foreach (var watch in _watches.Values.Where(watch => call.RefuseRead(watch.Keys) is not null).ToList())
+            foreach (var watch in _watches.Values.Where(watch => call.CheckRead(watch.Keys) is not null).ToList())
             {
                 Remove(watch);
                 await stream.WriteAsync(new WatchResponse
@@ -163,7 +163,7 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
     }
 
     /// <summary>The status with which the stream must end; null if it can continue.</summary>
-    private EtcdStatus? Over()
+    private EtcdStatus? CheckEnd()
     {
         _leaderlessSince = api.Consensus.Leadership.Leader is null ? _leaderlessSince ?? _hub.Time.GetTimestamp() : null;
         if (_hub.IsStopping)
@@ -171,7 +171,7 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
 return EtcdStatus.Stopped;
 }
 
-if (call.NeedsLeader && _leaderlessSince is { } since && _hub.Time.GetElapsedTime(since) >= EtcdLimits.LongestLeaderless)
+if (call.NeedsLeader && _leaderlessSince is { } since && _hub.Time.GetElapsedTime(since) >= EtcdLimits.MaxLeaderless)
 {
 return EtcdStatus.NoLeader;
 }
@@ -181,9 +181,9 @@ return null;
 
     private async ValueTask ServeAsync()
     {
-        for (var taken = 0; taken < MostTogether && _requests.Reader.TryRead(out var request); taken++)
+        for (var taken = 0; taken < MaxBatch && _requests.Reader.TryRead(out var request); taken++)
         {
-            await AnswerAsync(request);
+            await HandleAsync(request);
         }
 
         if (_requests.Reader.Count > 0)
@@ -192,19 +192,19 @@ return null;
             Wake();
         }
 
-        for (var turns = _due.Count; turns > 0 && _due.TryDequeue(out var watch); turns--)
+        for (var remaining = _due.Count; remaining > 0 && _due.TryDequeue(out var watch); remaining--)
         {
-            watch.Begin();
+            watch.ClearDue();
             if (_watches.GetValueOrDefault(watch.Id) == watch)
             {
                 await AdvanceAsync(watch);
             }
         }
 
-        await TellProgressAsync();
+        await SendProgressAsync();
     }
 
-    private async ValueTask AnswerAsync(Received received)
+    private async ValueTask HandleAsync(Received received)
     {
         var request = received.Request;
         switch (request.RequestUnionCase)
@@ -233,7 +233,7 @@ return null;
 
         _creating = memory;
         await api.Session.CatchUpAsync();
-        await proposals.BeginAsync(call);
+        await proposals.EnsureFirstRevisionAsync(call);
         var revision = api.Store.Applied.Revision;
         if (request.Key.IsEmpty)
         {
@@ -241,17 +241,17 @@ return null;
         }
 
         var id = request.WatchId;
-        var refusal = FindCancelReason();
-        if (refusal is not null)
+        var rejection = FindCancelReason();
+        if (rejection is not null)
         {
             memory.Dispose();
-            await RejectAsync(refusal);
+            await RejectAsync(rejection);
             return;
         }
 
         string? FindCancelReason()
         {
-            if (call.RefuseRead(KeyRanges.Of(request.Key, request.RangeEnd)) is not null)
+            if (call.CheckRead(KeyRanges.Of(request.Key, request.RangeEnd)) is not null)
             {
                 return _denied;
             }
@@ -261,7 +261,7 @@ return null;
                 return EtcdStatus.Compacted.Text;
             }
 
-            if (_watches.Count >= EtcdLimits.MostWatches)
+            if (_watches.Count >= EtcdLimits.MaxWatches)
             {
                 return EtcdStatus.TooManyRequests.Text;
             }
@@ -305,7 +305,7 @@ return null;
 
     private void MakeDue(Watch watch)
     {
-        if (watch.BecomesDue())
+        if (watch.TryMarkDue())
         {
             _due.Enqueue(watch);
             Wake();
@@ -324,7 +324,7 @@ return null;
                 WatchId = watch.Id,
                 Canceled = true,
                 CompactRevision = step.Compacted,
-                CancelReason = (step.Refusal ?? EtcdStatus.Compacted).Text,
+                CancelReason = (step.Rejection ?? EtcdStatus.Compacted).Text,
             });
             return;
         }
@@ -334,12 +334,12 @@ return null;
             watch.SentAt = _hub.Time.GetTimestamp();
         }
 
-        watch.Rejections = step.Refusal is null ? 0 : watch.Rejections + 1;
-        if (step.Refusal is not null)
+        watch.Rejections = step.Rejection is null ? 0 : watch.Rejections + 1;
+        if (step.Rejection is not null)
         {
             // Other responses hold the memory. Back off, because each attempt reads events and thousands of watches may
             // be waiting.
-            Later(() => MakeDue(watch), Backoff.Of(watch.Rejections - 1, _soon, _maxRetryDelay));
+            Schedule(() => MakeDue(watch), Backoff.Of(watch.Rejections - 1, _retryDelay, _maxRetryDelay));
         }
         else if (step.HasMore)
         {
@@ -348,17 +348,17 @@ return null;
         }
     }
 
-    private void Later(Action act, TimeSpan delay) =>
-        BackgroundTasks.StartJob("watch timer", () => LaterAsync(act, delay), failed: act);
+    private void Schedule(Action act, TimeSpan delay) =>
+        BackgroundTasks.StartJob("watch timer", () => RunAfterAsync(act, delay), failed: act);
 
-    private async Task LaterAsync(Action act, TimeSpan delay)
+    private async Task RunAfterAsync(Action act, TimeSpan delay)
     {
         await Task.Delay(delay, _hub.Time, call.Aborted)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
         act();
     }
 
-    private async ValueTask TellProgressAsync()
+    private async ValueTask SendProgressAsync()
     {
         if (_progressFrom > 0)
         {
@@ -377,16 +377,16 @@ return null;
             else
             {
                 // Poll again soon, because the hub sends no wake-up for revisions that no watch is interested in.
-                Later(Wake, _soon);
+                Schedule(Wake, _retryDelay);
             }
         }
 
-        if (!_isTime)
+        if (!_isTickDue)
         {
             return;
         }
 
-        _isTime = false;
+        _isTickDue = false;
         var passed = _hub.Reached;
         foreach (var watch in _watches.Values.Where(watch =>
             watch.WantsProgress && watch.HasReached(passed)

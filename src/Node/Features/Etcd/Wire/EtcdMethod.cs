@@ -16,10 +16,10 @@ internal abstract class EtcdMethod : RpcMethod
     public string? Action { get; set; }
 
     /// <summary>The minimum right that a client needs for it.</summary>
-    public Right Needs { get; set; } = Permissions.Administer;
+    public Right RequiredRight { get; set; } = Permissions.Administer;
 
     /// <summary>Whether a client needs no token for it.</summary>
-    public bool IsOpen => Needs == Permissions.Public;
+    public bool IsPublic => RequiredRight == Permissions.Public;
 
     /// <summary>Whether a call may wait indefinitely for another client.</summary>
     public bool Waits { get; init; }
@@ -28,59 +28,59 @@ internal abstract class EtcdMethod : RpcMethod
     public bool StaysOpen => IsStream || Waits;
 
     /// <summary>Whether it indicates a client that relies on revisions or leases.</summary>
-    public bool ShowsUse { get; set; }
+    public bool IndicatesUsage { get; set; }
 
     /// <summary>Handles a call.</summary>
     /// <param name="call">The call's context.</param>
     /// <param name="stream">Its messages.</param>
     /// <returns>Its status, with the message that is still to be written, if any.</returns>
-    public abstract ValueTask<Reply> AnswerAsync(EtcdCall call, IEtcdStream stream);
+    public abstract ValueTask<Reply> RespondAsync(EtcdCall call, IEtcdStream stream);
 }
 
 /// <summary>A method with one request and one response.</summary>
-internal sealed class UnaryMethod<T>(MessageParser<T> parser, Func<EtcdCall, T, ValueTask<Reply>> answer) : EtcdMethod
+internal sealed class UnaryMethod<T>(MessageParser<T> parser, Func<EtcdCall, T, ValueTask<Reply>> handler) : EtcdMethod
     where T : class, IMessage<T>
 {
     /// <inheritdoc/>
-    public override ValueTask<Reply> AnswerAsync(EtcdCall call, IEtcdStream stream) => stream.TryReadOnly(parser) switch
+    public override ValueTask<Reply> RespondAsync(EtcdCall call, IEtcdStream stream) => stream.TryReadSingle(parser) switch
     {
-        ({ } request, _) => AnswerAsync(call, request),
-        (_, { } fault) => new(fault),
+        ({ } request, _) => RespondAsync(call, request),
+        (_, { } error) => new(error),
         _ => ReceiveAsync(call, stream),
     };
 
-    private ValueTask<Reply> AnswerAsync(EtcdCall call, T request) => Action is null ? answer(call, request) : AuditAsync(call, request);
+    private ValueTask<Reply> RespondAsync(EtcdCall call, T request) => Action is null ? handler(call, request) : AuditAsync(call, request);
 
     private ValueTask<Reply> AuditAsync(EtcdCall call, T request) =>
-        new EtcdAudit(call.Http).AnswerAsync(this, request, () => answer(call, request));
+        new EtcdAudit(call.Http).RunAsync(this, request, () => handler(call, request));
 
     private async ValueTask<Reply> ReceiveAsync(EtcdCall call, IEtcdStream stream)
     {
         T? request;
-        using (call.Deadline.EndWith(call.Aborted))
+        using (call.Deadline.ExpireWith(call.Aborted))
         {
-            (request, var fault) = await stream.ReadAsync(parser, call.Deadline.Token);
+            (request, var error) = await stream.ReadAsync(parser, call.Deadline.Token);
             if (request is null)
             {
-                return fault ?? EtcdStatus.NoMessage;
+                return error ?? EtcdStatus.NoMessage;
             }
 
             await stream.EndReadingAsync(call.Deadline.Token);
         }
 
-        return await AnswerAsync(call, request);
+        return await RespondAsync(call, request);
     }
 }
 
 /// <summary>A method whose client or server may send any number of messages.</summary>
-internal sealed class StreamMethod(Func<EtcdCall, IEtcdStream, ValueTask<EtcdStatus>> answer) : EtcdMethod
+internal sealed class StreamMethod(Func<EtcdCall, IEtcdStream, ValueTask<EtcdStatus>> handler) : EtcdMethod
 {
     /// <inheritdoc/>
     public override bool IsStream => true;
 
     /// <inheritdoc/>
-    public override async ValueTask<Reply> AnswerAsync(EtcdCall call, IEtcdStream stream) => Action is null
-        ? await answer(call, stream)
-        : await new EtcdAudit(call.Http).AnswerAsync(
-            this, new SnapshotRequest(), async () => await answer(call, stream));
+    public override async ValueTask<Reply> RespondAsync(EtcdCall call, IEtcdStream stream) => Action is null
+        ? await handler(call, stream)
+        : await new EtcdAudit(call.Http).RunAsync(
+            this, new SnapshotRequest(), async () => await handler(call, stream));
 }

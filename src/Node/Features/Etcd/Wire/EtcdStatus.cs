@@ -71,7 +71,7 @@ internal sealed record EtcdStatus(StatusCode Code, string Text)
     /// The write was applied, but the rows for its response can no longer be read. The client must treat the outcome as
     /// unknown.
     /// </summary>
-    public static readonly EtcdStatus AnswerLost = new(
+    public static readonly EtcdStatus ResponseLost = new(
         StatusCode.Unknown,
         "raftcluster: the request was done, but its answer is lost: memory was short, or history was compacted");
 
@@ -79,10 +79,10 @@ internal sealed record EtcdStatus(StatusCode Code, string Text)
     /// The leader's response, if the call was forwarded and succeeded. Such a status ends local handling, as a
     /// rejection does.
     /// </summary>
-    public Google.Protobuf.IMessage? Answer { get; init; }
+    public Google.Protobuf.IMessage? Response { get; init; }
 
     /// <summary>Whether the request reads or changes too much for one log entry. Nothing was applied.</summary>
-    public bool IsTooMuchForEntry { get; init; }
+    public bool ExceedsEntryLimit { get; init; }
 
     /// <summary>The status for a feature that is not supported. The text says what to do instead.</summary>
     public static EtcdStatus Unsupported(string instead) => new(StatusCode.Unimplemented, instead);

@@ -14,13 +14,13 @@ internal interface IMessageMemory
     /// <summary>
     /// Reserves memory for a message, replacing the previous reservation; false if the budget rejects it.
     /// </summary>
-    bool TryHold(int length);
+    bool TryReserve(int length);
 
     /// <summary>Records that this many more bytes were consumed from the stream.</summary>
     void CountConsumed(long bytes);
 
-    /// <summary>Decodes a message when <see cref="DecodeTurns"/> permits it.</summary>
-    ValueTask<T> DecodeInTurnAsync<T>(long cost, Func<T> decode, CancellationToken stop);
+    /// <summary>Decodes a message when <see cref="DecodeLimiter"/> permits it.</summary>
+    ValueTask<T> DecodeQueuedAsync<T>(long cost, Func<T> decode, CancellationToken stop);
 }
 
 /// <summary>
@@ -32,7 +32,7 @@ internal static class GrpcFrames
     public const int Overhead = 512 << 10;
 
     /// <summary>The default maximum length of a message.</summary>
-    public const int LongestMessage = NodeOptions.UsualEtcdMaxRequest + Overhead;
+    public const int MaxMessageLength = NodeOptions.DefaultEtcdMaxRequest + Overhead;
 
     /// <summary>The length of a message's prefix.</summary>
     public const int PrefixLength = 5;
@@ -45,14 +45,14 @@ internal static class GrpcFrames
     /// <param name="encoding">The compression that the client has declared; empty for none.</param>
     /// <param name="memory">Holds the message's memory until the next one is read.</param>
     /// <param name="stop">Ends the wait.</param>
-    /// <param name="longest">The maximum length of a message, also after decompression.</param>
+    /// <param name="maxLength">The maximum length of a message, also after decompression.</param>
     /// <returns>The message or the error. Both are null at the end of the stream.</returns>
     public static async ValueTask<(T? Message, EtcdStatus? Fault)> ReadAsync<T>(
         PipeReader input, MessageParser<T> parser, string encoding, IMessageMemory memory, CancellationToken stop,
-        int longest = LongestMessage)
+        int maxLength = MaxMessageLength)
         where T : class, IMessage<T>
     {
-        _ = memory.TryHold(0);
+        _ = memory.TryReserve(0);
         while (true)
         {
             var read = await input.ReadAsync(stop);
@@ -60,36 +60,36 @@ internal static class GrpcFrames
             if (buffer.Length >= PrefixLength)
             {
                 var (isCompressed, length) = ReadPrefix(buffer);
-                var refusal = Refuse(isCompressed, length, encoding, longest)
-                    ?? (memory.TryHold((int)length) ? null : EtcdStatus.TooManyRequests);
-                if (refusal is not null)
+                var rejection = ValidatePrefix(isCompressed, length, encoding, maxLength)
+                    ?? (memory.TryReserve((int)length) ? null : EtcdStatus.TooManyRequests);
+                if (rejection is not null)
                 {
                     input.AdvanceTo(buffer.Start);
-                    return (null, refusal);
+                    return (null, rejection);
                 }
 
                 if (buffer.Length >= PrefixLength + length)
                 {
-                    return await TakeAsync(input, buffer, (int)length, parser, longest, memory, stop);
+                    return await DecodeAsync(input, buffer, (int)length, parser, maxLength, memory, stop);
                 }
 
                 input.AdvanceTo(buffer.Start, buffer.End);
                 return read.IsCompleted
-                    ? (null, _torn)
-                    : await ReadRestAsync(input, parser, (int)length, longest, memory, stop);
+                    ? (null, _truncated)
+                    : await ReadRestAsync(input, parser, (int)length, maxLength, memory, stop);
             }
 
             input.AdvanceTo(buffer.Start, buffer.End);
             if (read.IsCompleted)
             {
-                return (null, buffer.IsEmpty ? null : _torn);
+                return (null, buffer.IsEmpty ? null : _truncated);
             }
         }
     }
 
-    /// <inheritdoc cref="IEtcdStream.TryReadOnly"/>
+    /// <inheritdoc cref="IEtcdStream.TryReadSingle"/>
     public static (T? Message, EtcdStatus? Fault)? TryReadOnly<T>(
-        PipeReader input, MessageParser<T> parser, int longest, IMessageMemory memory)
+        PipeReader input, MessageParser<T> parser, int maxLength, IMessageMemory memory)
         where T : class, IMessage<T>
     {
         if (!input.TryRead(out var read))
@@ -98,10 +98,10 @@ internal static class GrpcFrames
         }
 
         var length = read.Buffer.Length - PrefixLength;
-        if (read.IsCompleted && length >= 0 && length <= Math.Min(longest, DecodeTurns.Small)
-            && ReadPrefix(read.Buffer) == (false, length) && memory.TryHold((int)length))
+        if (read.IsCompleted && length >= 0 && length <= Math.Min(maxLength, DecodeLimiter.Small)
+            && ReadPrefix(read.Buffer) == (false, length) && memory.TryReserve((int)length))
         {
-            return Take(input, read.Buffer, (int)length, parser, longest, memory);
+            return Decode(input, read.Buffer, (int)length, parser, maxLength, memory);
         }
 
         input.AdvanceTo(read.Buffer.Start);
@@ -156,16 +156,16 @@ internal static class GrpcFrames
             ? body.Slice(PrefixLength, (int)length)
             : default;
 
-    private static readonly EtcdStatus _torn = new(StatusCode.Internal, "grpc: the stream ended within a message");
+    private static readonly EtcdStatus _truncated = new(StatusCode.Internal, "grpc: the stream ended within a message");
 
     /// <summary>Waits, with a timeout, for the rest of a message whose memory is reserved.</summary>
     private static async ValueTask<(T? Message, EtcdStatus? Fault)> ReadRestAsync<T>(
-        PipeReader input, MessageParser<T> parser, int length, int longest, IMessageMemory memory,
+        PipeReader input, MessageParser<T> parser, int length, int maxLength, IMessageMemory memory,
         CancellationToken stop)
         where T : class, IMessage<T>
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        limit.CancelAfter(EtcdLimits.LongestArrival);
+        limit.CancelAfter(EtcdLimits.MaxArrival);
         try
         {
             while (true)
@@ -174,24 +174,24 @@ internal static class GrpcFrames
                 var buffer = read.Buffer;
                 if (buffer.Length >= PrefixLength + length)
                 {
-                    return await TakeAsync(input, buffer, length, parser, longest, memory, stop);
+                    return await DecodeAsync(input, buffer, length, parser, maxLength, memory, stop);
                 }
 
                 input.AdvanceTo(buffer.Start, buffer.End);
                 if (read.IsCompleted)
                 {
-                    return (null, _torn);
+                    return (null, _truncated);
                 }
             }
         }
         catch (OperationCanceledException) when (!stop.IsCancellationRequested)
         {
             return (null, new EtcdStatus(
-                StatusCode.DeadlineExceeded, $"grpc: a message of {length} bytes began, and was not there after {EtcdLimits.LongestArrival.TotalSeconds} s"));
+                StatusCode.DeadlineExceeded, $"grpc: a message of {length} bytes began, and was not there after {EtcdLimits.MaxArrival.TotalSeconds} s"));
         }
     }
 
-    private static EtcdStatus? Refuse(bool isCompressed, uint length, string encoding, int longest)
+    private static EtcdStatus? ValidatePrefix(bool isCompressed, uint length, string encoding, int maxLength)
     {
         if (isCompressed && encoding != Gzip)
         {
@@ -200,30 +200,30 @@ internal static class GrpcFrames
                 : new EtcdStatus(StatusCode.Unimplemented, $"grpc: Decompressor is not installed for grpc-encoding \"{encoding}\"");
         }
 
-        return length > longest
+        return length > maxLength
             ? new EtcdStatus(
-                StatusCode.ResourceExhausted, $"grpc: received message larger than max ({length} vs. {longest})")
+                StatusCode.ResourceExhausted, $"grpc: received message larger than max ({length} vs. {maxLength})")
             : null;
     }
 
-    private static ValueTask<(T? Message, EtcdStatus? Fault)> TakeAsync<T>(
-        PipeReader input, ReadOnlySequence<byte> buffer, int length, MessageParser<T> parser, int longest,
+    private static ValueTask<(T? Message, EtcdStatus? Fault)> DecodeAsync<T>(
+        PipeReader input, ReadOnlySequence<byte> buffer, int length, MessageParser<T> parser, int maxLength,
         IMessageMemory memory, CancellationToken stop)
         where T : class, IMessage<T> =>
-        ReadPrefix(buffer).IsCompressed || length > DecodeTurns.Small
-            ? TakeInTurnAsync(input, buffer, length, parser, longest, memory, stop)
-            : new(Take(input, buffer, length, parser, longest, memory));
+        ReadPrefix(buffer).IsCompressed || length > DecodeLimiter.Small
+            ? DecodeWhenPermittedAsync(input, buffer, length, parser, maxLength, memory, stop)
+            : new(Decode(input, buffer, length, parser, maxLength, memory));
 
-    private static async ValueTask<(T? Message, EtcdStatus? Fault)> TakeInTurnAsync<T>(
-        PipeReader input, ReadOnlySequence<byte> buffer, int length, MessageParser<T> parser, int longest,
+    private static async ValueTask<(T? Message, EtcdStatus? Fault)> DecodeWhenPermittedAsync<T>(
+        PipeReader input, ReadOnlySequence<byte> buffer, int length, MessageParser<T> parser, int maxLength,
         IMessageMemory memory, CancellationToken stop)
         where T : class, IMessage<T>
     {
         try
         {
-            var cost = ReadPrefix(buffer).IsCompressed ? length * DecodeTurns.OfCompressed : length;
-            return await memory.DecodeInTurnAsync(
-                cost, () => Take(input, buffer, length, parser, longest, memory), stop);
+            var cost = ReadPrefix(buffer).IsCompressed ? length * DecodeLimiter.CompressedByteCost : length;
+            return await memory.DecodeQueuedAsync(
+                cost, () => Decode(input, buffer, length, parser, maxLength, memory), stop);
         }
         catch (OperationCanceledException)
         {
@@ -233,8 +233,8 @@ internal static class GrpcFrames
         }
     }
 
-    private static (T? Message, EtcdStatus? Fault) Take<T>(
-        PipeReader input, in ReadOnlySequence<byte> buffer, int length, MessageParser<T> parser, int longest,
+    private static (T? Message, EtcdStatus? Fault) Decode<T>(
+        PipeReader input, in ReadOnlySequence<byte> buffer, int length, MessageParser<T> parser, int maxLength,
         IMessageMemory memory)
         where T : class, IMessage<T>
     {
@@ -243,7 +243,7 @@ internal static class GrpcFrames
         {
             GrpcTraffic.Received.Add(length);
             return ReadPrefix(buffer).IsCompressed
-                ? Decompress(body, parser, longest, memory)
+                ? Decompress(body, parser, maxLength, memory)
                 : (KnownFields<T>.ParserOf(parser).ParseFrom(body), null);
         }
         catch (InvalidDataException damaged)
@@ -267,7 +267,7 @@ internal static class GrpcFrames
     /// its length.
     /// </summary>
     private static (T? Message, EtcdStatus? Fault) Decompress<T>(
-        in ReadOnlySequence<byte> body, MessageParser<T> parser, int longest, IMessageMemory memory)
+        in ReadOnlySequence<byte> body, MessageParser<T> parser, int maxLength, IMessageMemory memory)
         where T : class, IMessage<T>
     {
         using var gzip = new GZipStream(new MemoryStream(body.ToArray()), CompressionMode.Decompress);
@@ -275,15 +275,15 @@ internal static class GrpcFrames
         while (gzip.Read(plain.GetSpan(4096)) is > 0 and var read)
         {
             plain.Advance(read);
-            if (plain.WrittenCount > longest)
+            if (plain.WrittenCount > maxLength)
             {
                 return (null, new EtcdStatus(
                     StatusCode.ResourceExhausted,
-                    $"grpc: received message after decompression larger than max ({longest})"));
+                    $"grpc: received message after decompression larger than max ({maxLength})"));
             }
         }
 
-        return memory.TryHold(plain.WrittenCount)
+        return memory.TryReserve(plain.WrittenCount)
             ? (KnownFields<T>.ParserOf(parser).ParseFrom(plain.WrittenSpan), null)
             : (null, EtcdStatus.TooManyRequests);
     }

@@ -16,9 +16,9 @@ namespace RaftCluster.Node.Features.Etcd.Wire;
 /// </summary>
 /// <param name="http">The request.</param>
 /// <param name="bodies">Provides the budget for long messages.</param>
-/// <param name="turns">Queues the decoding of compressed and long messages.</param>
-/// <param name="longest">The maximum length of a message.</param>
-internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeTurns turns, int longest)
+/// <param name="decodeLimiter">Queues the decoding of compressed and long messages.</param>
+/// <param name="maxLength">The maximum length of a message.</param>
+internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLimiter decodeLimiter, int maxLength)
     : IEtcdStream, IMessageMemory
 {
     /// <summary>
@@ -30,13 +30,13 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeTu
     public const string Timeout = "grpc-timeout";
 
     /// <summary>Kestrel accepts a response of up to this many bytes without waiting for the client.</summary>
-    private const int MostHeld = 64 << 10;
+    private const int MaxBufferedBytes = 64 << 10;
 
     private const string Status = "grpc-status";
     private const string Message = "grpc-message";
     private const string MessageEncoding = "grpc-encoding";
 
-    private readonly Stall _stall = new();
+    private readonly WriteStallTracker _stall = new();
     private Reservation? _message;
     private long _consumed;
 
@@ -44,7 +44,7 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeTu
     public RequestContext? Call { get; init; }
 
     /// <summary>Whether a request is a gRPC call.</summary>
-    public static bool Is(HttpRequest request) =>
+    public static bool Matches(HttpRequest request) =>
         request.ContentType is { } type
         && type.StartsWith(ContentType, StringComparison.OrdinalIgnoreCase)
         // The type may end with the messages' encoding. Any other suffix is another protocol, such as gRPC-Web.
@@ -78,16 +78,16 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeTu
             http.Request.Headers[MessageEncoding].ToString(),
             this,
             stop.CanBeCanceled ? stop : http.RequestAborted,
-            longest);
+            maxLength);
 
     /// <inheritdoc/>
-    public (T? Message, EtcdStatus? Fault)? TryReadOnly<T>(MessageParser<T> parser)
-        where T : class, IMessage<T> => GrpcFrames.TryReadOnly(http.Request.BodyReader, parser, longest, this);
+    public (T? Message, EtcdStatus? Fault)? TryReadSingle<T>(MessageParser<T> parser)
+        where T : class, IMessage<T> => GrpcFrames.TryReadOnly(http.Request.BodyReader, parser, maxLength, this);
 
     /// <inheritdoc/>
-    public bool TryHold(int length)
+    public bool TryReserve(int length)
     {
-        if (length <= BodyReceiver.Free)
+        if (length <= BodyReceiver.UnchargedBytes)
         {
             _message?.Dispose();
             return true;
@@ -111,8 +111,8 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeTu
     }
 
     /// <inheritdoc/>
-    public ValueTask<T> DecodeInTurnAsync<T>(long cost, Func<T> decode, CancellationToken stop) =>
-        turns.RunAsync(Call?.BudgetOwner ?? http.Connection.Id, cost, decode, stop);
+    public ValueTask<T> DecodeQueuedAsync<T>(long cost, Func<T> decode, CancellationToken stop) =>
+        decodeLimiter.RunAsync(Call?.BudgetOwner ?? http.Connection.Id, cost, decode, stop);
 
     /// <inheritdoc/>
     public async ValueTask EndReadingAsync(CancellationToken stop)
@@ -141,7 +141,7 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeTu
     /// <inheritdoc/>
     public void AbortIfStalled(TimeSpan limit)
     {
-        if (_stall.Lasts(limit))
+        if (_stall.Exceeds(limit))
         {
             http.Abort();
         }
@@ -151,16 +151,16 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeTu
     /// Writes the response of a unary call. A short one is sent with the call's end. A long one is flushed now, and its
     /// client must read it in time.
     /// </summary>
-    public async ValueTask WriteAnswerAsync(IMessage message)
+    public async ValueTask WriteResponseAsync(IMessage message)
     {
         var length = Write(message);
-        if (length <= MostHeld)
+        if (length <= MaxBufferedBytes)
         {
             return;
         }
 
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
-        limit.CancelAfter(EtcdLimits.TimeToTake(length));
+        limit.CancelAfter(EtcdLimits.SendTimeout(length));
         try
         {
             _ = await http.Response.BodyWriter.FlushAsync(limit.Token);
@@ -228,10 +228,10 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeTu
     }
 
     /// <summary>Formats a timeout for the header.</summary>
-    public static string ShowTimeout(TimeSpan wait) => string.Create(CultureInfo.InvariantCulture, $"{Math.Max(1, (long)wait.TotalMilliseconds)}m");
+    public static string FormatTimeout(TimeSpan wait) => string.Create(CultureInfo.InvariantCulture, $"{Math.Max(1, (long)wait.TotalMilliseconds)}m");
 
     /// <summary>Rejects a call with a problem of the HTTP layer, which applies to every request on the port.</summary>
-    public static void Refuse(HttpContext http, Problem problem)
+    public static void Reject(HttpContext http, Problem problem)
     {
         http.Response.ContentType = ContentType;
         if (problem.Code == ProblemCode.Overloaded)
@@ -258,7 +258,7 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeTu
     }
 
     /// <summary>Reads the status of a call to another node.</summary>
-    public static EtcdStatus ReadStatus(HttpResponseMessage answer)
+    public static EtcdStatus ReadStatus(HttpResponseMessage response)
     {
         var code = Find(Status);
         if (code is null)
@@ -278,12 +278,12 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeTu
 
         string? Find(string name) 
 {
-if (answer.TrailingHeaders.TryGetValues(name, out var trailing))
+if (response.TrailingHeaders.TryGetValues(name, out var trailing))
 {
 return trailing.First();
 }
 
-if (answer.Headers.TryGetValues(name, out var leading))
+if (response.Headers.TryGetValues(name, out var leading))
 {
 return leading.First();
 }

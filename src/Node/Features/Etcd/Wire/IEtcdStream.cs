@@ -20,7 +20,7 @@ internal interface IEtcdStream
     /// As <see cref="ReadAsync"/>. Null, with nothing consumed, unless both the message and the end of the client's
     /// stream have arrived.
     /// </returns>
-    (T? Message, EtcdStatus? Fault)? TryReadOnly<T>(MessageParser<T> parser)
+    (T? Message, EtcdStatus? Fault)? TryReadSingle<T>(MessageParser<T> parser)
         where T : class, IMessage<T>;
 
     /// <summary>Waits until the client has finished sending. An earlier response would cut the call off.</summary>
@@ -38,6 +38,6 @@ internal interface IEtcdStream
     ITimer AbortWhenStalled(TimeProvider time)
     {
         var period = TimeSpan.FromSeconds(10);
-        return time.CreateTimer(_ => AbortIfStalled(EtcdLimits.LongestStall), null, period, period);
+        return time.CreateTimer(_ => AbortIfStalled(EtcdLimits.MaxStall), null, period, period);
     }
 }

@@ -14,15 +14,15 @@ namespace RaftCluster.Node.Features.Etcd.Wire;
 /// base64. A streaming method responds with lines of <c>{"result":…}</c>.
 /// </summary>
 /// <param name="http">The request.</param>
-/// <param name="room">Receives the body within its budget.</param>
-/// <param name="turns">Queues the decoding of long messages.</param>
+/// <param name="bodies">Receives the body within its budget.</param>
+/// <param name="decodeLimiter">Queues the decoding of long messages.</param>
 /// <param name="isStream">Whether the method streams.</param>
-/// <param name="longest">The maximum length of a message, before base64 encoding.</param>
+/// <param name="maxLength">The maximum length of a message, before base64 encoding.</param>
 internal sealed class JsonStream(
-    HttpContext http, BodyReceiver room, DecodeTurns turns, bool isStream, int longest = GrpcFrames.LongestMessage)
+    HttpContext http, BodyReceiver bodies, DecodeLimiter decodeLimiter, bool isStream, int maxLength = GrpcFrames.MaxMessageLength)
     : IEtcdStream
 {
-    private readonly Stall _stall = new();
+    private readonly WriteStallTracker _stall = new();
     private ReadOnlyMemory<byte>? _rest;
 
     /// <summary>Identifies the owner whose share of the budget its body counts against.</summary>
@@ -33,22 +33,22 @@ internal sealed class JsonStream(
         where T : class, IMessage<T>
     {
         stop = stop.CanBeCanceled ? stop : http.RequestAborted;
-        if (_rest is null && await ReceiveAsync(stop) is { } refusal)
+        if (_rest is null && await ReceiveAsync(stop) is { } rejection)
         {
-            return (null, refusal);
+            return (null, rejection);
         }
 
         var rest = _rest!.Value;
-        var (message, fault) = await turns.DecodeJsonAsync(
+        var (message, error) = await decodeLimiter.DecodeJsonAsync(
             Call?.BudgetOwner ?? http.Connection.Id, rest.Length, () => ParseNext(ref rest, parser), stop);
         _rest = rest;
 
         // As in etcd, a call without a body has the empty request.
-        return message is null && fault is null && !isStream ? (parser.ParseFrom([]), null) : (message, fault);
+        return message is null && error is null && !isStream ? (parser.ParseFrom([]), null) : (message, error);
     }
 
     /// <inheritdoc/>
-    public (T? Message, EtcdStatus? Fault)? TryReadOnly<T>(MessageParser<T> parser)
+    public (T? Message, EtcdStatus? Fault)? TryReadSingle<T>(MessageParser<T> parser)
         where T : class, IMessage<T> => null;
 
     /// <inheritdoc/>
@@ -79,14 +79,14 @@ internal sealed class JsonStream(
     /// <inheritdoc/>
     public void AbortIfStalled(TimeSpan limit)
     {
-        if (_stall.Lasts(limit))
+        if (_stall.Exceeds(limit))
         {
             http.Abort();
         }
     }
 
     /// <summary>Ends the call with a rejection.</summary>
-    public void Refuse(EtcdStatus status)
+    public void Reject(EtcdStatus status)
     {
         var response = http.Response;
         if (!response.HasStarted)
@@ -129,17 +129,17 @@ internal sealed class JsonStream(
     /// <summary>Receives the body, unless it exceeds the maximum length.</summary>
     private async ValueTask<EtcdStatus?> ReceiveAsync(CancellationToken stop)
     {
-        var (receipt, body) = await room.ReceiveAsync(http, Call?.BudgetOwner, longest / 3 * 4, stop);
-        switch (receipt)
+        var (status, body) = await bodies.ReceiveAsync(http, Call?.BudgetOwner, maxLength / 3 * 4, stop);
+        switch (status)
         {
-            case Receipt.TooLong:
+            case ReceiveStatus.TooLong:
                 return EtcdStatus.RequestTooLarge;
-            case Receipt.NoRoom:
+            case ReceiveStatus.NoRoom:
                 return EtcdStatus.TooManyRequests;
-            case Receipt.Stalled:
+            case ReceiveStatus.Stalled:
                 return new EtcdStatus(
                     StatusCode.DeadlineExceeded,
-                    $"raftcluster: the body began, and no more of it came for {room.LongestStall.TotalSeconds} s");
+                    $"raftcluster: the body began, and no more of it came for {bodies.MaxStall.TotalSeconds} s");
         }
 
         _rest = body.ToArray();

@@ -12,5 +12,5 @@ internal readonly record struct Reply(IMessage? Message, EtcdStatus Status)
 
     /// <summary>A rejection, or the leader's response.</summary>
     public static implicit operator Reply(EtcdStatus status) =>
-        status.Answer is { } answer ? Of(answer) : new(null, status);
+        status.Response is { } response ? Of(response) : new(null, status);
 }

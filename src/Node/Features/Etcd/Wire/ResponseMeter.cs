@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Features.Etcd.Wire;
 internal sealed class ResponseMeter(Reservation memory, bool isJson)
 {
     /// <summary>A response up to this size reserves nothing.</summary>
-    public const int Small = ResponseSlice.Free;
+    public const int Small = ResponseSlice.UnchargedBytes;
 
     /// <summary>What the objects of a row cost besides its key and value.</summary>
     public const int RowCost = 160;
@@ -25,55 +25,55 @@ internal sealed class ResponseMeter(Reservation memory, bool isJson)
     /// </summary>
     private readonly int _copies = isJson ? 8 : 2;
 
-    private long _spent;
-    private long _wanted;
+    private long _charged;
+    private long _requested;
     private long _largest;
 
     /// <summary>Whether it has reserved something.</summary>
-    public bool HasRoom => memory.Amount > 0;
+    public bool HasReservation => memory.Amount > 0;
 
     /// <summary>The number of bytes that a row is charged.</summary>
     public static long SizeOf(KeyValue row) => RowCost + row.Key.Length + row.Value.Length;
 
     /// <summary>Counts bytes that the response is about to keep.</summary>
     /// <returns>The rejection; null if the bytes are granted.</returns>
-    public EtcdStatus? Spend(long bytes)
+    public EtcdStatus? Charge(long bytes)
     {
-        var size = _spent + bytes;
+        var size = _charged + bytes;
         if (size > Small && size * _copies > memory.Amount && Reserve(size) is { } rejection)
         {
             return rejection;
         }
 
-        _spent = size;
+        _charged = size;
         return null;
     }
 
     /// <summary>Resets the count, and keeps the reservation for what comes next.</summary>
-    public void Restart() => _spent = 0;
+    public void Restart() => _charged = 0;
 
     /// <summary>Releases the memory, and waits for the amount that was last rejected.</summary>
     public ValueTask WaitAsync(CancellationToken stop)
     {
         Release();
-        return memory.ResizeAsync(_wanted, stop);
+        return memory.ResizeAsync(_requested, stop);
     }
 
     /// <summary>Releases the memory.</summary>
     public void Release()
     {
         memory.Dispose();
-        _spent = 0;
+        _charged = 0;
     }
 
     private EtcdStatus? Reserve(long size)
     {
         // A short response counts as a small reservation regardless of its copies, so that large ones never keep it
         // out.
-        if (size <= MemoryBudget.Small)
+        if (size <= MemoryBudget.MaxSmallSize)
         {
-            _wanted = MemoryBudget.Small;
-            return memory.Amount >= _wanted || memory.TryResize(_wanted) ? null : EtcdStatus.TooManyRequests;
+            _requested = MemoryBudget.MaxSmallSize;
+            return memory.Amount >= _requested || memory.TryResize(_requested) ? null : EtcdStatus.TooManyRequests;
         }
 
         if (_largest == 0)
@@ -85,11 +85,11 @@ internal sealed class ResponseMeter(Reservation memory, bool isJson)
         {
             return new EtcdStatus(
                 StatusCode.ResourceExhausted,
-                $"raftcluster: the answer would have more than {ByteSize.Show(_largest / _copies)}, which is all that "
+                $"raftcluster: the answer would have more than {ByteSize.Format(_largest / _copies)}, which is all that "
                 + "this node's memory allows for one: ask for less at once");
         }
 
-        _wanted = Math.Min((size * _copies) + Step, _largest);
-        return memory.TryResize(_wanted) ? null : EtcdStatus.TooManyRequests;
+        _requested = Math.Min((size * _copies) + Step, _largest);
+        return memory.TryResize(_requested) ? null : EtcdStatus.TooManyRequests;
     }
 }

@@ -20,21 +20,21 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
 
     private readonly Call _call;
     private readonly WebSocket _socket;
-    private readonly DecodeTurns _turns;
+    private readonly DecodeLimiter _decodeLimiter;
     private readonly int _maximumLength;
     private readonly CancellationTokenSource _gone;
-    private readonly Stall _stall = new();
+    private readonly WriteStallTracker _stall = new();
     private readonly Channel<Request> _requests = Channel.CreateBounded<Request>(1);
     private readonly Task _receiving;
     private Request? _current;
     private ReadOnlyMemory<byte> _rest;
-    private EtcdStatus? _fault;
+    private EtcdStatus? _error;
 
-    private SocketStream(Call call, WebSocket socket, DecodeTurns turns, int maximumLength)
+    private SocketStream(Call call, WebSocket socket, DecodeLimiter decodeLimiter, int maximumLength)
     {
         _call = call;
         _socket = socket;
-        _turns = turns;
+        _decodeLimiter = decodeLimiter;
         _maximumLength = maximumLength;
 
         // The call ends with its socket, even if the client closes it cleanly.
@@ -46,7 +46,7 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
     /// <summary>
     /// Accepts the WebSocket handshake. A browser sends its token as the subprotocols <c>Bearer, TOKEN</c>.
     /// </summary>
-    public static async Task<SocketStream> AcceptAsync(Call call, DecodeTurns turns, int maximumLength)
+    public static async Task<SocketStream> AcceptAsync(Call call, DecodeLimiter decodeLimiter, int maximumLength)
     {
         var offered = call.Http.WebSockets.WebSocketRequestedProtocols;
         if (offered is [BearerProtocol, var token] && call.Request.Headers.Authorization.Count == 0)
@@ -54,7 +54,7 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
             call.Request.Headers.Authorization = $"Bearer {token}";
         }
 
-        return new SocketStream(call, (await EditorSocket.AcceptAsync(call)).Socket, turns, maximumLength);
+        return new SocketStream(call, (await EditorSocket.AcceptAsync(call)).Socket, decodeLimiter, maximumLength);
     }
 
     /// <inheritdoc/>
@@ -64,7 +64,7 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
     {
         while (true)
         {
-            var (message, fault) = await _turns.DecodeJsonAsync(
+            var (message, error) = await _decodeLimiter.DecodeJsonAsync(
                 _call.BudgetOwner ?? _call.Http.Connection.Id,
                 _rest.Length,
                 () => JsonStream.ParseNext(ref _rest, parser),
@@ -75,14 +75,14 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
                 _current?.Memory.Dispose();
             }
 
-            if (message is not null || fault is not null)
+            if (message is not null || error is not null)
             {
-                return (message, fault);
+                return (message, error);
             }
 
             if (!await _requests.Reader.WaitToReadAsync(stop) || !_requests.Reader.TryRead(out _current))
             {
-                return (null, _fault);
+                return (null, _error);
             }
 
             _rest = _current.Bytes;
@@ -90,7 +90,7 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
     }
 
     /// <inheritdoc/>
-    public (T? Message, EtcdStatus? Fault)? TryReadOnly<T>(MessageParser<T> parser)
+    public (T? Message, EtcdStatus? Fault)? TryReadSingle<T>(MessageParser<T> parser)
         where T : class, IMessage<T> => null;
 
     /// <inheritdoc/>
@@ -103,7 +103,7 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
     /// <inheritdoc/>
     public void AbortIfStalled(TimeSpan limit)
     {
-        if (_stall.Lasts(limit))
+        if (_stall.Exceeds(limit))
         {
             _call.Http.Abort();
         }
@@ -124,7 +124,7 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
             await _socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, timeout.Token);
             await _receiving.WaitAsync(timeout.Token);
         }
-        catch (Exception gone) when (EditorSocket.IsGone(gone))
+        catch (Exception gone) when (EditorSocket.IsDisconnect(gone))
         {
             // The client is gone, so there is nobody to notify.
         }
@@ -192,7 +192,7 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
                 await EditorSocket.DrainAsync(_socket);
             }
         }
-        catch (Exception gone) when (EditorSocket.IsGone(gone))
+        catch (Exception gone) when (EditorSocket.IsDisconnect(gone))
         {
             // The finally block cancels the call.
         }
@@ -224,13 +224,13 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
             }
 
             // A partly received message holds memory, so the client must keep sending.
-            timeout.CancelAfter(EtcdLimits.LongestStall);
+            timeout.CancelAfter(EtcdLimits.MaxStall);
             if (length == buffer.Length)
             {
                 var larger = Math.Min(length * 2, _maximumLength);
                 if (larger == length || !memory.TryResize(larger))
                 {
-                    _fault = larger == length ? EtcdStatus.RequestTooLarge : EtcdStatus.TooManyRequests;
+                    _error = larger == length ? EtcdStatus.RequestTooLarge : EtcdStatus.TooManyRequests;
                     return null;
                 }
 

@@ -13,17 +13,17 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// <param name="Key">The signing key that the client supplies; null to keep the stored one, or to generate one.</param>
 internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Values, byte[]? Key)
 {
-    public const int MostHeaders = 32;
-    public const int MostConcurrency = 256;
-    public const int MostEvents = 1000;
+    public const int MaxHeaders = 32;
+    public const int MaxConcurrency = 256;
+    public const int MaxEvents = 1000;
 
-    private const int LongestText = 8192;
-    private const string NameSigns = "!#$%&'*+-.^_`|~";
+    private const int MaxTextLength = 8192;
+    private const string NameSymbols = "!#$%&'*+-.^_`|~";
 
-    private static readonly string[] _ownHeaders =
+    private static readonly string[] _reservedHeaders =
         ["host", "connection", "keep-alive", "transfer-encoding", "te", "trailer", "upgrade", "expect"];
 
-    private static readonly string[] _ownPrefixes = ["content-", "webhook-", "proxy-"];
+    private static readonly string[] _reservedPrefixes = ["content-", "webhook-", "proxy-"];
 
     /// <summary>Parses the member <c>push</c>, and reports errors to <paramref name="outer"/>.</summary>
     public static PushInput? Read(ObjectReader outer, JsonElement json)
@@ -33,8 +33,8 @@ internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Valu
         var headers = ReadHeaders(reader);
         var timeout = SubscriptionInput.Time(
             reader, "timeout", TimeSpan.FromMilliseconds(100), TimeSpan.FromMinutes(5));
-        var concurrency = (int)(reader.Whole("concurrency", 1, MostConcurrency) ?? 16);
-        var most = (int)(reader.Whole("most", 1, MostEvents) ?? 1);
+        var concurrency = (int)(reader.Integer("concurrency", 1, MaxConcurrency) ?? 16);
+        var max = (int)(reader.Integer("most", 1, MaxEvents) ?? 1);
 var key = ReadKey(reader);
         reader.End();
         if (reader.Fault is { } fault)
@@ -43,7 +43,7 @@ var key = ReadKey(reader);
             return null;
         }
 
-        var target = new PushTarget(url!, [.. headers.Keys], timeout ?? TimeSpan.FromSeconds(15), concurrency, most);
+        var target = new PushTarget(url!, [.. headers.Keys], timeout ?? TimeSpan.FromSeconds(15), concurrency, max);
         return new PushInput(target, [.. headers.Values], key);
     }
 
@@ -63,23 +63,23 @@ var key = ReadKey(reader);
     /// <summary>
     /// Merges the specified header values with the stored ones, which are reused only for the same host.
     /// </summary>
-    /// <param name="former">The subscription's previous webhook; null if it had none.</param>
+    /// <param name="previous">The subscription's previous webhook; null if it had none.</param>
     /// <param name="stored">Its secrets.</param>
     /// <param name="headers">All headers.</param>
     /// <returns>The error; null if every header has a value.</returns>
     public Fault? JoinHeaders(
-        PushTarget? former, PushSecrets? stored, out ImmutableArray<KeyValuePair<string, string>> headers)
+        PushTarget? previous, PushSecrets? stored, out ImmutableArray<KeyValuePair<string, string>> headers)
     {
         headers = [];
-        var isSameHost = former?.Url.GetLeftPart(UriPartial.Authority) == Target.Url.GetLeftPart(UriPartial.Authority);
-        var kept = isSameHost ? stored?.Headers ?? [] : [];
-        foreach (var (name, stated) in Target.HeaderNames.Zip(Values))
+        var isSameHost = previous?.Url.GetLeftPart(UriPartial.Authority) == Target.Url.GetLeftPart(UriPartial.Authority);
+        var reusable = isSameHost ? stored?.Headers ?? [] : [];
+        foreach (var (name, specified) in Target.HeaderNames.Zip(Values))
         {
-            var value = stated
-                ?? kept.FirstOrDefault(one => one.Key.Equals(name, StringComparison.OrdinalIgnoreCase)).Value;
+            var value = specified
+                ?? reusable.FirstOrDefault(one => one.Key.Equals(name, StringComparison.OrdinalIgnoreCase)).Value;
             if (value is null)
             {
-                return new Fault(Places.Member("push.headers", name), "is null, but no value is stored for this host");
+                return new Fault(JsonPaths.Member("push.headers", name), "is null, but no value is stored for this host");
             }
 
             headers = headers.Add(new(name, value));
@@ -92,19 +92,19 @@ var key = ReadKey(reader);
     {
         var text = reader.Text("url");
         _ = Uri.TryCreate(text, UriKind.Absolute, out var url);
-        var wrong = url switch
+        var error = url switch
         {
             _ when text is null => "is missing",
-            _ when text.Length > LongestText => $"has more than {LongestText} characters",
+            _ when text.Length > MaxTextLength => $"has more than {MaxTextLength} characters",
             not { Scheme: "http" or "https", Host.Length: > 0 } => "is no address that begins with https:// or http://",
-            _ when text.Any(static sign => sign <= ' ') => "has a blank or a control character",
+            _ when text.Any(static character => character <= ' ') => "has a blank or a control character",
             { UserInfo.Length: > 0 } => "has a user or a password, which answers would show: put them into headers",
             { Fragment.Length: > 0 } => "has a fragment, which no request carries",
             _ => null,
         };
-        if (wrong is not null)
+        if (error is not null)
         {
-            reader.Fail("url", wrong);
+            reader.Fail("url", error);
         }
 
         return url;
@@ -113,14 +113,14 @@ var key = ReadKey(reader);
     private static SortedDictionary<string, string?> ReadHeaders(ObjectReader reader)
     {
         var headers = new SortedDictionary<string, string?>(StringComparer.OrdinalIgnoreCase);
-        if (reader.Take("headers") is not { } json)
+        if (reader.Optional("headers") is not { } json)
         {
             return headers;
         }
 
-        if (json.ValueKind != JsonValueKind.Object || json.GetPropertyCount() > MostHeaders)
+        if (json.ValueKind != JsonValueKind.Object || json.GetPropertyCount() > MaxHeaders)
         {
-            reader.Fail("headers", $"is no object with at most {MostHeaders} names and their values");
+            reader.Fail("headers", $"is no object with at most {MaxHeaders} names and their values");
             return headers;
         }
 
@@ -128,18 +128,18 @@ var key = ReadKey(reader);
         {
             var value = header.Value.ValueKind == JsonValueKind.String ? header.Value.GetString() : null;
             if (header.Name.Length == 0
-                || !header.Name.All(static sign => char.IsAsciiLetterOrDigit(sign) || NameSigns.Contains(sign)))
+                || !header.Name.All(static character => char.IsAsciiLetterOrDigit(character) || NameSymbols.Contains(character)))
             {
                 // The name is not echoed, because it may be a whole header line with its secret.
                 reader.Fail("headers", "has a name that no header can have: letters, digits and '-' are expected");
             }
-            else if (Check(header, value) is { } wrong)
+            else if (Check(header, value) is { } error)
             {
-                reader.Fail(Places.Member("headers", header.Name), wrong);
+                reader.Fail(JsonPaths.Member("headers", header.Name), error);
             }
             else if (!headers.TryAdd(header.Name, value?.Trim()))
             {
-                reader.Fail(Places.Member("headers", header.Name), "is stated twice");
+                reader.Fail(JsonPaths.Member("headers", header.Name), "is stated twice");
             }
         }
 
@@ -148,11 +148,11 @@ var key = ReadKey(reader);
 
     private static string? Check(JsonProperty header, string? value) => value switch
     {
-        _ when _ownHeaders.Contains(header.Name, StringComparer.OrdinalIgnoreCase)
-            || _ownPrefixes.Any(prefix => header.Name.StartsWith(prefix, StringComparison.OrdinalIgnoreCase)) =>
+        _ when _reservedHeaders.Contains(header.Name, StringComparer.OrdinalIgnoreCase)
+            || _reservedPrefixes.Any(prefix => header.Name.StartsWith(prefix, StringComparison.OrdinalIgnoreCase)) =>
             "is a header that the node sets itself",
         null => header.Value.ValueKind == JsonValueKind.Null ? null : "is no string",
-        { Length: > LongestText } => $"has more than {LongestText} characters",
+        { Length: > MaxTextLength } => $"has more than {MaxTextLength} characters",
         _ when value.AsSpan().ContainsAnyExceptInRange(' ', '~') =>
             "has a line break, or another character that is not printable ASCII",
         _ => null,

@@ -13,7 +13,7 @@ internal static class SubscriptionChecks
     public static Problem? Authorize(Caller? caller, SubscriptionDefinition definition) => caller is null
         ? null
         : caller.Require(definition.Push is null ? Right.Read : Right.Admin)
-            ?? RequestAccess.OfFeed(caller.AsReader(), definition.Table, definition.PrefixBytes());
+            ?? RequestAccess.CheckFeed(caller.AsReader(), definition.Table, definition.PrefixBytes());
 
     /// <summary>
     /// Checks that a caller who may see a subscription may also claim its events, or change it. Both can discard work
@@ -37,7 +37,7 @@ internal static class SubscriptionChecks
     /// <summary>Whether a caller may write all rows that a subscription covers.</summary>
     public static bool MayWrite(Caller? caller, SubscriptionDefinition definition) => caller is null
         || (caller.Require(Right.Write) is null
-            && RequestAccess.OfFeed(caller, definition.Table, definition.PrefixBytes()) is null);
+            && RequestAccess.CheckFeed(caller, definition.Table, definition.PrefixBytes()) is null);
 
     public static Problem Absent(string name) => new(ProblemCode.Absent, $"there is no subscription '{name}'", "name");
 

@@ -4,7 +4,7 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>Retains the history that subscriptions have not delivered yet.</summary>
-internal sealed class SubscriptionHolds(SubscriptionKeeper subscriptions) : IHistoryHolder
+internal sealed class SubscriptionHolds(SubscriptionManager subscriptions) : IHistoryHolder
 {
     /// <inheritdoc/>
     public IEnumerable<HistoryHold> HoldsIn(IRowReader rows)

@@ -15,9 +15,9 @@ namespace RaftCluster.Node.Features.Subscriptions;
 internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long? From, PushInput? Push)
 {
     /// <summary>The maximum number of filters, and of columns in <c>changed</c>.</summary>
-    public const int MostTerms = 64;
+    public const int MaxListItems = 64;
 
-    public const int MostRetries = 100;
+    public const int MaxRetries = 100;
 
     private static readonly TimeSpan _second = TimeSpan.FromSeconds(1);
 
@@ -29,31 +29,31 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
     public static Fault? Read(JsonElement json, out SubscriptionInput input)
     {
         var reader = new ObjectReader(json);
-var usual = new SubscriptionDefinition();
+var defaults = new SubscriptionDefinition();
         var words = SubscriptionDefinition.Operations.Select(SubscriptionDefinition.NameOf).ToArray();
-        var on = Texts(reader, "on", MostTerms, word => words.Contains(word) ? null : NoneOf(word, words));
+        var on = Texts(reader, "on", MaxListItems, word => words.Contains(word) ? null : NoneOf(word, words));
         var retries = Texts(
-            reader, "retries", MostRetries, text => CheckTime(text, default, Ledger.LongestPause, out _));
-        var push = reader.Take("push") is { } target ? PushInput.Read(reader, target) : null;
+            reader, "retries", MaxRetries, text => CheckTime(text, default, Ledger.MaxPause, out _));
+        var push = reader.Optional("push") is { } target ? PushInput.Read(reader, target) : null;
         var definition = new SubscriptionDefinition
         {
             Table = reader.Text("table"),
             Prefix = reader.Text("prefix") ?? "",
-            On = usual.On.RemoveAll(operation => on?.Contains(SubscriptionDefinition.NameOf(operation)) == false),
-            Where = Texts(reader, "where", MostTerms, text => Where.Parse(text) is null ? $"is not {Where.Form}" : null)
+            On = defaults.On.RemoveAll(operation => on?.Contains(SubscriptionDefinition.NameOf(operation)) == false),
+            Where = Texts(reader, "where", MaxListItems, text => Where.Parse(text) is null ? $"is not {Where.Form}" : null)
                 ?? [],
-            Changed = Texts(reader, "changed", MostTerms, static name => name.Length == 0 ? "is empty" : null) ?? [],
+            Changed = Texts(reader, "changed", MaxListItems, static name => name.Length == 0 ? "is empty" : null) ?? [],
             IsTotal = Choice(reader, "order", "key", "total") == 1,
             By = reader.Text("by"),
             IsOfAnySite = Choice(reader, "origin", "own", "any") == 1,
-            Hold = Time(reader, "hold", _second, TimeSpan.FromDays(90)) ?? usual.Hold,
-            ClaimFor = Time(reader, "claimFor", _second, TimeSpan.FromHours(12)) ?? usual.ClaimFor,
-            Retries = retries is { } pauses ? [.. pauses.Select(TimeOf)] : usual.Retries,
+            Hold = Time(reader, "hold", _second, TimeSpan.FromDays(90)) ?? defaults.Hold,
+            ClaimFor = Time(reader, "claimFor", _second, TimeSpan.FromHours(12)) ?? defaults.ClaimFor,
+            Retries = retries is { } pauses ? [.. pauses.Select(TimeOf)] : defaults.Retries,
             StopsOnFailure = Choice(reader, "onFailure", "dead", "stop") == 1,
             Format = (EventFormat)Choice(reader, "format", SubscriptionDefinition.Formats),
             Push = push?.Target,
         };
-        input = new SubscriptionInput(definition, reader.Whole("from", 0, Operation.Compact.HighestRaise), push)
+        input = new SubscriptionInput(definition, reader.Integer("from", 0, Operation.Compact.HighestRaise), push)
         {
             Owner = reader.Text("owner"),
         };
@@ -67,16 +67,16 @@ var usual = new SubscriptionDefinition();
     }
 
     /// <summary>Reads a duration within bounds; null when the member is missing.</summary>
-    public static TimeSpan? Time(ObjectReader reader, string name, TimeSpan least, TimeSpan most)
+    public static TimeSpan? Time(ObjectReader reader, string name, TimeSpan min, TimeSpan max)
     {
         if (reader.Text(name) is not { } text)
         {
             return null;
         }
 
-        if (CheckTime(text, least, most, out var time) is { } wrong)
+        if (CheckTime(text, min, max, out var time) is { } error)
         {
-            reader.Fail(name, wrong);
+            reader.Fail(name, error);
         }
 
         return time;
@@ -85,38 +85,38 @@ var usual = new SubscriptionDefinition();
     /// <summary>Reads a list of strings; null when the member is missing or invalid.</summary>
     /// <param name="reader">The object.</param>
     /// <param name="name">The member.</param>
-    /// <param name="most">The maximum number of items.</param>
+    /// <param name="max">The maximum number of items.</param>
     /// <param name="check">Returns an error message for an item, or null if it is valid.</param>
-    public static ImmutableArray<string>? Texts(ObjectReader reader, string name, int most, Func<string, string?> check)
+    public static ImmutableArray<string>? Texts(ObjectReader reader, string name, int max, Func<string, string?> check)
     {
         var texts = ImmutableArray.CreateBuilder<string>();
-        var isStated = reader.Has(name);
-        foreach (var item in Items(reader, name, most))
+        var isPresent = reader.Has(name);
+        foreach (var item in Items(reader, name, max))
         {
-            var wrong = item.ValueKind == JsonValueKind.String
+            var error = item.ValueKind == JsonValueKind.String
                 ? check(item.GetString()!)
                 : $"is {ColumnTypes.Describe(item)}: a string is expected";
-            if (wrong is not null)
+            if (error is not null)
             {
-                reader.Fail(Places.Item(name, texts.Count), wrong);
+                reader.Fail(JsonPaths.Item(name, texts.Count), error);
                 return null;
             }
 
             texts.Add(item.GetString()!);
         }
 
-        return isStated ? texts.ToImmutable() : null;
+        return isPresent ? texts.ToImmutable() : null;
     }
 
     /// <summary>Reads the items of a list; empty when the member is missing.</summary>
-    public static JsonElement[] Items(ObjectReader reader, string name, int most)
+    public static JsonElement[] Items(ObjectReader reader, string name, int max)
     {
-        switch (reader.Take(name))
+        switch (reader.Optional(name))
         {
-            case { ValueKind: JsonValueKind.Array } list when list.GetArrayLength() <= most:
+            case { ValueKind: JsonValueKind.Array } list when list.GetArrayLength() <= max:
                 return [.. list.EnumerateArray()];
             case { ValueKind: JsonValueKind.Array }:
-                reader.Fail(name, $"has more than {most} items");
+                reader.Fail(name, $"has more than {max} items");
                 break;
             case { } other:
                 reader.Fail(name, $"is {ColumnTypes.Describe(other)}: a list is expected");
@@ -126,24 +126,24 @@ var usual = new SubscriptionDefinition();
         return [];
     }
 
-    private static Fault? Check(SubscriptionDefinition stated)
+    private static Fault? Check(SubscriptionDefinition definition)
     {
-        var ofColumns = stated switch
+        var columnMember = definition switch
         {
             { Where.IsEmpty: false } => "where",
             { Changed.IsEmpty: false } => "changed",
             { By: not null } => "by",
             _ => null,
         };
-        return stated switch
+        return definition switch
         {
             { Table: { } table } when SystemTables.IsSystem(table) =>
                 new("table", "is one of the cluster's own tables, which no subscription covers: follow /v1/changes"),
             { Table: { } table } when !TableNames.IsValid(table) =>
                 new("table", $"is no name of a table: {TableNames.Form}"),
-            { Table: null or TableNames.KeyValue } when ofColumns is not null =>
-                new(ofColumns, "is about columns: it needs table, and one other than kv"),
-            _ when Encoding.UTF8.GetByteCount(stated.Prefix) > FieldLimits.MaximumKeyLength =>
+            { Table: null or TableNames.KeyValue } when columnMember is not null =>
+                new(columnMember, "is about columns: it needs table, and one other than kv"),
+            _ when Encoding.UTF8.GetByteCount(definition.Prefix) > FieldLimits.MaximumKeyLength =>
                 new("prefix", $"has more than {FieldLimits.MaximumKeyLength} bytes"),
             { On.IsEmpty: true } => new("on", "is empty: leave it out for all changes"),
             { By: "" } => new("by", "is empty: leave it out to keep the order of each row"),
@@ -168,13 +168,13 @@ var usual = new SubscriptionDefinition();
 
     private static TimeSpan TimeOf(string text) => Duration.TryParse(text, out var time) ? time : default;
 
-    private static string? CheckTime(string text, TimeSpan least, TimeSpan most, out TimeSpan time)
+    private static string? CheckTime(string text, TimeSpan min, TimeSpan max, out TimeSpan time)
     {
         if (!Duration.TryParse(text, out time))
         {
-            return $"is no time: {Duration.Form}";
+            return $"is no time: {Duration.Syntax}";
         }
 
-        return time < least || time > most ? $"is not from {Duration.Format(least)} to {Duration.Format(most)}" : null;
+        return time < min || time > max ? $"is not from {Duration.Format(min)} to {Duration.Format(max)}" : null;
     }
 }

@@ -18,26 +18,26 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
     protected override Problem? Decide(
         RequestContext request, IRowReader rows, SubscriptionRow? found, List<Operation> operations)
     {
-        var stated = input.Definition;
-        var isMoved = found is not null
-            && (found.Definition.Table, found.Definition.Prefix) != (stated.Table, stated.Prefix);
+        var requested = input.Definition;
+        var changesScope = found is not null
+            && (found.Definition.Table, found.Definition.Prefix) != (requested.Table, requested.Prefix);
         var storedOwner = found is null ? null : SubscriptionOwner.Read(rows, Name);
-        var refusal = CheckTable(request.Node, rows)
+        var rejection = CheckTable(request.Node, rows)
             ?? CheckHold(request.Caller, found)
             ?? CheckOwner(request, storedOwner)
             ?? (found is null ? CheckNew(request.Caller, rows) : null);
-        if ((refusal ?? (isMoved ? CheckMove(rows) : null)) is { } problem)
+        if ((rejection ?? (changesScope ? CheckScopeChange(rows) : null)) is { } problem)
         {
             return problem;
         }
 
         var stored = PushSecrets.Read(rows, Name);
-        if (DecideSecrets(request.Node, found, stored, out var secrets) is { } unfit)
+        if (DecideSecrets(request.Node, found, stored, out var secrets) is { } secretsProblem)
         {
-            return unfit;
+            return secretsProblem;
         }
 
-        var json = stated.ToJson();
+        var json = requested.ToJson();
         var owner = NewOwner(request, storedOwner);
         if (found is not null && owner is null && found.Row.Value.Span.SequenceEqual(json)
             && secrets.AsSpan().SequenceEqual(stored?.ToArray()))
@@ -53,14 +53,14 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
 
         if (found is null)
         {
-            operations.AddRange(Begin(request, input.From, before: null));
+            operations.AddRange(StartAt(request, input.From, before: null));
         }
-        else if (isMoved && found.ReadProgress(rows) is var progress && progress.RowsAt > 0
+        else if (changesScope && found.ReadProgress(rows) is var progress && progress.RowsAt > 0
             && progress.Next == progress.RowsAt)
         {
             // It is still delivering the initial rows, whose positions count within the table and the prefix. So it
             // starts again.
-            operations.AddRange(Begin(request, from: 0, progress));
+            operations.AddRange(StartAt(request, from: 0, progress));
         }
 
         return null;
@@ -81,7 +81,7 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
                 $"{name} has no leader, so it has no change log: subscribe to a table with a leader, or read its rows "
                 + $"at /v1/tables/{name}/rows; nothing was done"),
             var table => input.Definition.CheckColumns(table.Definition) is { } fault
-                ? Refusals.OfInput(fault)
+                ? Rejections.OfInput(fault)
                 : null,
         };
     }
@@ -105,7 +105,7 @@ var maximum = SubscriptionDefinition.DefaultHold;
 
     private Problem? CheckOwner(RequestContext request, SubscriptionOwner? stored)
     {
-        if (input.Owner is not { } stated || stated == stored?.Token)
+        if (input.Owner is not { } requested || requested == stored?.Token)
         {
             return null;
         }
@@ -117,7 +117,7 @@ var maximum = SubscriptionDefinition.DefaultHold;
         }
 
         // Otherwise a token could take over another's subscription, or spread its dead letters over many quotas.
-        return stored is null && stated == request.Caller?.Name ? null : request.Caller?.Require(Right.Admin);
+        return stored is null && requested == request.Caller?.Name ? null : request.Caller?.Require(Right.Admin);
     }
 
     /// <summary>The owner to store; null when the stored one stays.</summary>
@@ -136,11 +136,11 @@ var maximum = SubscriptionDefinition.DefaultHold;
 
     private Problem? CheckNew(Caller? caller, IRowReader rows)
     {
-        var free = SubscriptionKeeper.Most - rows.SizeOf(SystemTables.Subscriptions).Rows;
+        var free = SubscriptionManager.MaxSubscriptions - rows.SizeOf(SystemTables.Subscriptions).Rows;
         if (free <= 0)
         {
             return new Problem(
-                ProblemCode.Conflict, $"a cluster has at most {SubscriptionKeeper.Most} subscriptions: delete one");
+                ProblemCode.Conflict, $"a cluster has at most {SubscriptionManager.MaxSubscriptions} subscriptions: delete one");
         }
 
         // As with the memory budgets, a read-only token must leave at least as many free as it owns.
@@ -161,7 +161,7 @@ var maximum = SubscriptionDefinition.DefaultHold;
     /// Rejects a change of table or prefix while there are dead letters, because a reader of the new rows must not see
     /// events of the old ones.
     /// </summary>
-    private Problem? CheckMove(IRowReader rows) => DeadLetters.Read(rows, Name).Any()
+    private Problem? CheckScopeChange(IRowReader rows) => DeadLetters.Read(rows, Name).Any()
         ? new Problem(
             ProblemCode.Conflict,
             $"subscription '{Name}' has dead letters: replay or discard them before its table or prefix changes")
@@ -175,22 +175,22 @@ var maximum = SubscriptionDefinition.DefaultHold;
             return null;
         }
 
-        var refusal = node.Get<SubscriptionKeeper>().Pusher is { } pusher
-            ? pusher.Refuse(push.Target)
+        var rejection = node.Get<SubscriptionManager>().Pusher is { } pusher
+            ? pusher.Reject(push.Target)
             : "this node sends no webhooks";
-        if (refusal is not null)
+        if (rejection is not null)
         {
-            return Problem.Malformed("push.url", refusal);
+            return Problem.Malformed("push.url", rejection);
         }
 
         if (push.JoinHeaders(found?.Definition.Push, stored, out var headers) is { } fault)
         {
-            return Refusals.OfInput(fault);
+            return Rejections.OfInput(fault);
         }
 
-        ShownKey = push.Key is null && stored is null ? PushSecrets.NewKey() : null;
+        GeneratedKey = push.Key is null && stored is null ? PushSecrets.NewKey() : null;
         var keys = stored?.With(push.Key ?? stored.Key, node.Time.GetUtcNow(), node.Consensus.StateVersion)
-            ?? new PushSecrets(push.Key ?? ShownKey!, FormerKey: null, default, []);
+            ?? new PushSecrets(push.Key ?? GeneratedKey!, FormerKey: null, default, []);
         secrets = (keys with { Headers = headers }).ToArray();
         return null;
     }

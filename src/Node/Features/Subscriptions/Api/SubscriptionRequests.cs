@@ -16,13 +16,13 @@ internal delegate ValueTask<Result?> SubscriptionStep(Subscription subscription,
 internal static class SubscriptionRequests
 {
     /// <summary>The maximum number of dead letters on a page.</summary>
-    public const int MostLetters = 1000;
+    public const int MaxLetters = 1000;
 
     /// <summary>Lists the subscriptions that the caller may see.</summary>
     public static ValueTask ListAsync(RequestContext request) => LeaderPath.RunAsync(request, async (_, cancellation) =>
     {
-        var keeper = request.Node.Get<SubscriptionKeeper>();
-        if (!await keeper.LeadsAsync(proves: true, cancellation))
+        var keeper = request.Node.Get<SubscriptionManager>();
+        if (!await keeper.LeadsAsync(confirms: true, cancellation))
         {
             return null;
         }
@@ -35,11 +35,11 @@ internal static class SubscriptionRequests
         return request.IsFresh ? new SubscriptionsListed([.. items]) : null;
     });
 
-    public static ValueTask ShowAsync(RequestContext request, string name) => RunAsync(
+    public static ValueTask GetAsync(RequestContext request, string name) => RunAsync(
         request,
         name,
         async (found, cancellation) => await StatusAsync(found, cancellation),
-        proves: true,
+        confirmsLeadership: true,
         isReadOnly: true);
 
     public static ValueTask PauseAsync(RequestContext request, string name) => RunAsync(
@@ -50,7 +50,7 @@ internal static class SubscriptionRequests
             found.Change(static ledger => ledger.PauseFor("it was paused on request"));
             return SaveAsync(request, found, cancellation);
         },
-        proves: true);
+        confirmsLeadership: true);
 
     public static ValueTask ResumeAsync(RequestContext request, string name) => RunAsync(
         request,
@@ -64,7 +64,7 @@ internal static class SubscriptionRequests
 
             using (var rows = request.Node.Store.Read())
             {
-                if (found.FindFault(rows) is { } fault)
+                if (found.FindDefinitionError(rows) is { } fault)
                 {
                     return new Result.Refused(new Problem(ProblemCode.Conflict, $"'{name}' can't be resumed: {fault}"));
                 }
@@ -73,7 +73,7 @@ internal static class SubscriptionRequests
             found.Change(static ledger => ledger.Resume());
             return await SaveAsync(request, found, cancellation);
         },
-        proves: true);
+        confirmsLeadership: true);
 
     /// <summary>Delivers the dead letters again.</summary>
     public static ValueTask ReplayLettersAsync(RequestContext request, string name, ReadOnlyMemory<byte> body) =>
@@ -93,17 +93,17 @@ internal static class SubscriptionRequests
         name,
         async (found, cancellation) =>
         {
-            request.MayBeDone = true;
+            request.MayBeApplied = true;
             return await found.DiscardLettersAsync(cancellation) ? await StatusAsync(found, cancellation) : null;
         });
 
     /// <summary>Lists a page of dead letters.</summary>
-    public static async ValueTask ListLettersAsync(RequestContext request, string name, string? after, int most)
+    public static async ValueTask ListLettersAsync(RequestContext request, string name, string? after, int max)
     {
         Reservation? memory = null;
         try
         {
-            await RunAsync(request, name, (found, _) => new(Read(found)), proves: true, isReadOnly: true);
+            await RunAsync(request, name, (found, _) => new(Read(found)), confirmsLeadership: true, isReadOnly: true);
         }
         finally
         {
@@ -113,9 +113,9 @@ internal static class SubscriptionRequests
         Result Read(Subscription found)
         {
             var from = default(EventPlace);
-            return after is not null && found.Ids.Read(after, out from) is { } wrong
-                ? new Result.Refused(Problem.Malformed("after", $"after {wrong}"))
-                : ReadLetters(request.Node, found, from.Next, most, memory ??= found.ReserveForLetters());
+            return after is not null && found.Ids.Read(after, out from) is { } error
+                ? new Result.Refused(Problem.Malformed("after", $"after {error}"))
+                : ReadLetters(request.Node, found, from.Next, max, memory ??= found.ReserveForLetters());
         }
     }
 
@@ -124,7 +124,7 @@ internal static class SubscriptionRequests
     /// <param name="name">The subscription.</param>
     /// <param name="step">What to do with the subscription.</param>
     /// <param name="body">The request's body, for the leader.</param>
-    /// <param name="proves">
+    /// <param name="confirmsLeadership">
     /// Whether the leader first confirms its leadership. A step that saves needs no separate confirmation.
     /// </param>
     /// <param name="isReadOnly">
@@ -135,25 +135,25 @@ internal static class SubscriptionRequests
         string name,
         SubscriptionStep step,
         ReadOnlyMemory<byte> body = default,
-        bool proves = false,
+        bool confirmsLeadership = false,
         bool isReadOnly = false)
     {
-        var keeper = request.Node.Get<SubscriptionKeeper>();
+        var keeper = request.Node.Get<SubscriptionManager>();
         return LeaderPath.RunAsync(request, DecideAsync, body);
 
-        async ValueTask<Result?> DecideAsync(RequestContext asked, CancellationToken cancellation)
+        async ValueTask<Result?> DecideAsync(RequestContext context, CancellationToken cancellation)
         {
-            if (!await keeper.LeadsAsync(proves, cancellation) || !keeper.TryFind(name, out var found))
+            if (!await keeper.LeadsAsync(confirmsLeadership, cancellation) || !keeper.TryFind(name, out var found))
             {
                 return null;
             }
 
-            var refusal = found is null ? SubscriptionChecks.Absent(name) : Authorize(asked.Caller, found, isReadOnly);
-            var result = refusal is null ? await step(found!, cancellation) : new Result.Refused(refusal);
+            var rejection = found is null ? SubscriptionChecks.Absent(name) : Authorize(context.Caller, found, isReadOnly);
+            var result = rejection is null ? await step(found!, cancellation) : new Result.Refused(rejection);
             // A deposed leader may have stale state, so it confirms its leadership before it rejects a request.
-            var needsProof = result is Result.Refused && !proves;
-            asked.IsFresh = (proves || needsProof) && result is not null;
-            return !needsProof || await keeper.LeadsAsync(proves: true, cancellation) ? result : null;
+            var needsConfirmation = result is Result.Refused && !confirmsLeadership;
+            context.IsFresh = (confirmsLeadership || needsConfirmation) && result is not null;
+            return !needsConfirmation || await keeper.LeadsAsync(confirms: true, cancellation) ? result : null;
         }
     }
 
@@ -172,19 +172,19 @@ internal static class SubscriptionRequests
         Subscription subscription, CancellationToken cancellation)
     {
         await subscription.CatchUpAsync(cancellation);
-        var status = subscription.Survey();
-        return await subscription.SaveAsync(cancellation, savesReach: true) ? new(status) : null;
+        var status = subscription.GetStatus();
+        return await subscription.SaveAsync(cancellation, savesPosition: true) ? new(status) : null;
     }
 
     private static async ValueTask<Result?> SaveAsync(
         RequestContext request, Subscription subscription, CancellationToken cancellation)
     {
-        request.MayBeDone = true;
+        request.MayBeApplied = true;
         return await StatusAsync(subscription, cancellation);
     }
 
     private static Result ReadLetters(
-        NodeServices node, Subscription found, EventPlace from, int most, Reservation memory)
+        NodeServices node, Subscription found, EventPlace from, int max, Reservation memory)
     {
         var name = found.Name;
 var ids = found.Ids;
@@ -193,7 +193,7 @@ var ids = found.Ids;
         var items = new List<(string Id, DeadLetter Letter, byte[] Event)>();
         foreach (var letter in DeadLetters.Read(rows, name, from))
         {
-            var isFull = items.Count == most || renderer.Bytes >= Subscription.BatchBytes;
+            var isFull = items.Count == max || renderer.Bytes >= Subscription.BatchBytes;
             if (!isFull && renderer.Render(letter) is { } json)
             {
                 items.Add((ids.Of(letter.Place()), letter, json));

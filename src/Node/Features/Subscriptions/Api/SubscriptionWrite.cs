@@ -15,7 +15,7 @@ internal abstract class SubscriptionWrite(string name) : Write
     protected string Name => name;
 
     /// <summary>The secret that was generated for the response; null for none.</summary>
-    protected byte[]? ShownKey { get; set; }
+    protected byte[]? GeneratedKey { get; set; }
 
     private byte[] Key => Encoding.UTF8.GetBytes(name);
 
@@ -29,20 +29,20 @@ internal abstract class SubscriptionWrite(string name) : Write
         using var rows = request.Node.Store.Read();
         var found = SubscriptionRow.Find(rows, name);
         List<Operation> operations = [];
-        ShownKey = null;
-        var refusal = found is null ? null : SubscriptionChecks.Authorize(request.Caller, found.Definition);
-        refusal ??= Decide(request, rows, found, operations);
+        GeneratedKey = null;
+        var rejection = found is null ? null : SubscriptionChecks.Authorize(request.Caller, found.Definition);
+        rejection ??= Decide(request, rows, found, operations);
 
         // Any caller that may see it may send its definition again unchanged, as programs do when they start.
         if (found is not null && operations.Count > 0)
         {
             var owner = SubscriptionOwner.Read(rows, name);
-            refusal ??= SubscriptionChecks.AuthorizeUse(request.Caller, name, found.Definition, owner);
+            rejection ??= SubscriptionChecks.AuthorizeUse(request.Caller, name, found.Definition, owner);
         }
 
-        if (refusal is not null)
+        if (rejection is not null)
         {
-            return Plan.Refuse(refusal);
+            return Plan.Reject(rejection);
         }
 
         // If the row has changed meanwhile, the progress operation fails, and the write is prepared again.
@@ -56,7 +56,7 @@ internal abstract class SubscriptionWrite(string name) : Write
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
         // Makes the leader serve the subscription immediately, rather than at its next poll.
-        _ = request.Node.Get<SubscriptionKeeper>().TryFind(name, out _);
+        _ = request.Node.Get<SubscriptionManager>().TryFind(name, out _);
         return outcome switch
         {
             Outcome.Transacted { Results: [_, OperationResult.Deleted, ..] } => new Result.Deleted(outcome.Revision),
@@ -64,7 +64,7 @@ internal abstract class SubscriptionWrite(string name) : Write
                 new SubscriptionDefined(outcome.Revision, name, row)
                 {
                     IsNew = first is OperationResult.Written { Version: 1 },
-                    Secret = ShownKey is null || request.IsReplayed ? null : PushSecrets.Show(ShownKey),
+                    Secret = GeneratedKey is null || request.IsReplayed ? null : PushSecrets.FormatKey(GeneratedKey),
                 },
             _ => throw new InvariantException($"no answer for {outcome}"),
         };
@@ -91,7 +91,7 @@ internal abstract class SubscriptionWrite(string name) : Write
     /// <summary>
     /// The operations that start the subscription at a revision: 0 for all rows first, or null for the next change.
     /// </summary>
-    protected IEnumerable<Operation> Begin(RequestContext request, long? from, SubscriptionProgress? before)
+    protected IEnumerable<Operation> StartAt(RequestContext request, long? from, SubscriptionProgress? before)
     {
         var start = new SubscriptionStart(from);
         var progress = start.ToProgress(before?.Cluster ?? request.Node.History.ClusterId) with
@@ -146,7 +146,7 @@ internal sealed class SubscriptionReplay(string name, long? from) : Subscription
         }
 
         operations.Add(Define(found.Row.Value));
-        operations.AddRange(Begin(request, from, found.ReadProgress(rows)));
+        operations.AddRange(StartAt(request, from, found.ReadProgress(rows)));
         return SubscriptionChecks.CheckFrom(rows, from);
     }
 }
@@ -170,8 +170,8 @@ internal sealed class SecretChange(string name, byte[]? key) : SubscriptionWrite
             return new Problem(ProblemCode.Conflict, $"subscription '{Name}' has no secret: only a push has one");
         }
 
-        ShownKey = key is null ? PushSecrets.NewKey() : null;
-        var next = secrets.With(key ?? ShownKey!, request.Node.Time.GetUtcNow(), request.Node.Consensus.StateVersion);
+        GeneratedKey = key is null ? PushSecrets.NewKey() : null;
+        var next = secrets.With(key ?? GeneratedKey!, request.Node.Time.GetUtcNow(), request.Node.Consensus.StateVersion);
         operations.AddRange(Define(found.Row.Value), Save(ProgressPart.Secrets, next.ToArray()));
         return null;
     }

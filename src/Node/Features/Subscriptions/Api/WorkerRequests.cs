@@ -12,21 +12,21 @@ namespace RaftCluster.Node.Features.Subscriptions;
 internal static class WorkerRequests
 {
     /// <summary>The maximum number of events in one claim.</summary>
-    public const int MostEvents = 1000;
+    public const int MaxEvents = 1000;
 
     /// <summary>Claims events, and waits for some if none is ready.</summary>
     /// <param name="request">The request.</param>
     /// <param name="name">The subscription.</param>
-    /// <param name="most">The maximum number of events.</param>
+    /// <param name="max">The maximum number of events.</param>
     /// <param name="wait">How long to wait for the first.</param>
     /// <param name="recheck">
     /// Checks the caller's token again after a wait, and returns the error if it was revoked.
     /// </param>
     public static async ValueTask TakeAsync(
-        RequestContext request, string name, int most, TimeSpan wait, Func<Problem?> recheck)
+        RequestContext request, string name, int max, TimeSpan wait, Func<Problem?> recheck)
     {
         var node = request.Node;
-var begun = request.Node.Time.GetTimestamp();
+var started = request.Node.Time.GetTimestamp();
         // A forwarded request may have less time left. Reserve some to save the claim and send the response.
         var limit = request.Options.Wait - TimeSpan.FromTicks(
             Math.Min(TimeSpan.TicksPerSecond, request.Options.Wait.Ticks / 4));
@@ -45,28 +45,28 @@ var begun = request.Node.Time.GetTimestamp();
 
         async ValueTask<Result?> StepAsync(Subscription found, CancellationToken cancellation)
         {
-            if (RefusePush(found) is { } pushed)
+            if (RejectIfWebhook(found) is { } webhookRejection)
             {
-                return pushed;
+                return webhookRejection;
             }
 
-            found.Change(static ledger => ledger.NoteWorker());
+            found.Change(static ledger => ledger.RecordWorker());
             await found.CatchUpAsync(cancellation);
-            while (!request.Aborted.IsCancellationRequested && !found.Over.IsCancellationRequested)
+            while (!request.Aborted.IsCancellationRequested && !found.Stopped.IsCancellationRequested)
             {
                 claimed?.Dispose();
-                found.Change(static ledger => ledger.NoteWorker());
-                if ((claimed = found.Claim(most)) is not null)
+                found.Change(static ledger => ledger.RecordWorker());
+                if ((claimed = found.Claim(max)) is not null)
                 {
                     return await HandOutAsync(found, claimed, cancellation);
                 }
 
-                if (found.IsLost && found.Survey() is { State: SubscriptionState.Lost } lost)
+                if (found.IsLost && found.GetStatus() is { State: SubscriptionState.Lost } lost)
                 {
                     return new Result.Refused(SubscriptionChecks.Lost(lost));
                 }
 
-                var left = wait - node.Time.GetElapsedTime(begun);
+                var left = wait - node.Time.GetElapsedTime(started);
                 if (left <= TimeSpan.Zero || node.Health.Ending.IsCancellationRequested)
                 {
                     return new EventsTaken(Delivery: null, default, found.IsPaused);
@@ -96,36 +96,36 @@ var begun = request.Node.Time.GetTimestamp();
         var verdicts = ReadVerdicts(reader, out var ids);
         reader.End();
         return reader.Fault is { } fault
-            ? request.RefuseAsync(Refusals.OfInput(fault))
+            ? request.RejectAsync(Rejections.OfInput(fault))
             : SubscriptionRequests.RunAsync(request, name, StepAsync, body);
 
         async ValueTask<Result?> StepAsync(Subscription found, CancellationToken cancellation)
         {
-            if ((RefusePush(found) ?? RefuseUnknown(found, claim)) is { } refused)
+            if ((RejectIfWebhook(found) ?? RejectUnknownClaim(found, claim)) is { } rejected)
             {
-                return refused;
+                return rejected;
             }
 
             foreach (var (list, id) in ids)
             {
-                if (found.Ids.Read(id, out _) is { } wrong)
+                if (found.Ids.Read(id, out _) is { } error)
                 {
-                    return new Result.Refused(Problem.Malformed(list, $"{id} in {list} {wrong}"));
+                    return new Result.Refused(Problem.Malformed(list, $"{id} in {list} {error}"));
                 }
             }
 
             var open = 0;
-            var foreign = found.Change(ledger =>
+            var unclaimed = found.Change(ledger =>
                 verdicts.Find(verdict => verdict.IsDone && found.IsDead(ledger, verdict.Place))?.Place
                 ?? ledger.Settle(claim, verdicts, out open));
-            if (foreign is { } place)
+            if (unclaimed is { } position)
             {
                 return Conflict(
-                    $"claim {claim} does not hold event {found.Ids.Of(place)}: the claim ran out, gave the event back, "
+                    $"claim {claim} does not hold event {found.Ids.Of(position)}: the claim ran out, gave the event back, "
                     + "or never had it; nothing was settled");
             }
 
-            request.MayBeDone = true;
+            request.MayBeApplied = true;
             return await found.SaveAsync(cancellation) ? new ClaimKept(claim, open, Until: null) : null;
         }
     }
@@ -139,14 +139,14 @@ var begun = request.Node.Time.GetTimestamp();
         reader.End();
         // A new leader also gives every claim its full duration, so nothing needs to be saved.
         return reader.Fault is { } fault
-            ? request.RefuseAsync(Refusals.OfInput(fault))
-            : SubscriptionRequests.RunAsync(request, name, (found, _) => new(Extend(found)), body, proves: true);
+            ? request.RejectAsync(Rejections.OfInput(fault))
+            : SubscriptionRequests.RunAsync(request, name, (found, _) => new(Extend(found)), body, confirmsLeadership: true);
 
         Result Extend(Subscription found)
         {
-            if ((RefusePush(found) ?? RefuseUnknown(found, claim)) is { } refused)
+            if ((RejectIfWebhook(found) ?? RejectUnknownClaim(found, claim)) is { } rejected)
             {
-                return refused;
+                return rejected;
             }
 
             return found.Change(ledger => ledger.Extend(claim)) is > 0 and var open
@@ -172,7 +172,7 @@ var begun = request.Node.Time.GetTimestamp();
 
     private static long ReadClaim(ObjectReader reader)
     {
-        var claim = reader.Whole("claim", 1, long.MaxValue);
+        var claim = reader.Integer("claim", 1, long.MaxValue);
         if (claim is null)
         {
             reader.Fail("claim", "is missing: the number that take has answered with");
@@ -187,52 +187,52 @@ var begun = request.Node.Time.GetTimestamp();
     /// </summary>
     private static List<Verdict> ReadVerdicts(ObjectReader reader, out List<(string List, string Id)> ids)
     {
-        var stated = ids = [];
+        var allIds = ids = [];
         var verdicts = new List<Verdict>();
-        var named = new Dictionary<EventPlace, string>();
+        var listByPosition = new Dictionary<EventPlace, string>();
         foreach (var list in (string[])["done", "release"])
         {
-            _ = SubscriptionInput.Texts(reader, list, MostEvents, id =>
+            _ = SubscriptionInput.Texts(reader, list, MaxEvents, id =>
             {
-                var wrong = ReadId(id, list, out var place);
-                verdicts.Add(new Verdict(place, IsDone: list == "done") { IsReleased = list == "release" });
-                return wrong;
+                var error = ReadId(id, list, out var position);
+                verdicts.Add(new Verdict(position, IsDone: list == "done") { IsReleased = list == "release" });
+                return error;
             });
         }
 
-        foreach (var (at, json) in SubscriptionInput.Items(reader, "again", MostEvents).Index())
+        foreach (var (at, json) in SubscriptionInput.Items(reader, "again", MaxEvents).Index())
         {
             var item = new ObjectReader(json);
-            if (ReadId(item.Text("id") ?? "", "again", out var place) is { } wrong)
+            if (ReadId(item.Text("id") ?? "", "again", out var position) is { } error)
             {
-                item.Fail("id", wrong);
+                item.Fail("id", error);
             }
 
-            var after = SubscriptionInput.Time(item, "after", TimeSpan.Zero, Ledger.LongestPause);
-            verdicts.Add(new Verdict(place, IsDone: false, after, item.Text("why")));
+            var after = SubscriptionInput.Time(item, "after", TimeSpan.Zero, Ledger.MaxPause);
+            verdicts.Add(new Verdict(position, IsDone: false, after, item.Text("why")));
             item.End();
             if (item.Fault is { } fault)
             {
-                reader.Fail(fault.In(Places.Item("again", at)));
+                reader.Fail(fault.In(JsonPaths.Item("again", at)));
             }
         }
 
         return verdicts;
 
-        string? ReadId(string id, string list, out EventPlace place)
+        string? ReadId(string id, string list, out EventPlace position)
         {
-            stated.Add((list, id));
-            return EventIds.Parse(id, out place)
-                ?? (named.TryAdd(place, list) || named[place] == list ? null : $"is in {named[place]} too");
+            allIds.Add((list, id));
+            return EventIds.Parse(id, out position)
+                ?? (listByPosition.TryAdd(position, list) || listByPosition[position] == list ? null : $"is in {listByPosition[position]} too");
         }
     }
 
-    private static Result.Refused? RefusePush(Subscription subscription) => subscription.Definition.Push is null
+    private static Result.Refused? RejectIfWebhook(Subscription subscription) => subscription.Definition.Push is null
         ? null
         : new(new Problem(
             ProblemCode.Conflict, $"subscription '{subscription.Name}' pushes its events: it has no workers"));
 
-    private static Result.Refused? RefuseUnknown(Subscription subscription, long claim) =>
+    private static Result.Refused? RejectUnknownClaim(Subscription subscription, long claim) =>
         claim > subscription.Change(static ledger => ledger.LastClaim)
             ? Conflict($"subscription '{subscription.Name}' has never given claim {claim}")
             : null;

@@ -31,10 +31,10 @@ internal sealed record DeadLetter(
 internal static class DeadLetters
 {
     /// <summary>With this many letters, a subscription pauses.</summary>
-    public const int Most = 10_000;
+    public const int MaxCount = 10_000;
 
     /// <summary>With this many bytes of letters, it pauses too.</summary>
-    public const long MostBytes = 256L << 20;
+    public const long MaxBytes = 256L << 20;
 
     /// <summary>The longest piece of a change.</summary>
     public const int PieceBytes = 1 << 20;
@@ -96,10 +96,10 @@ internal static class DeadLetters
     private static KeyRange RangeOf(string prefix) => KeyRange.Prefix(Encoding.UTF8.GetBytes(prefix));
 
     private static byte[] LetterKey(string name, EventPlace place) =>
-        Encoding.UTF8.GetBytes($"{name}/letters/{Show(place)}");
+        Encoding.UTF8.GetBytes($"{name}/letters/{Format(place)}");
 
-    private static string PiecesOf(string name, EventPlace place) => $"{name}/changes/{Show(place)}/";
+    private static string PiecesOf(string name, EventPlace place) => $"{name}/changes/{Format(place)}/";
 
-    private static string Show(EventPlace place) =>
+    private static string Format(EventPlace place) =>
         string.Create(CultureInfo.InvariantCulture, $"{place.Revision:D19}-{place.Position:D12}");
 }

@@ -24,7 +24,7 @@ internal sealed class EventIds
     /// <summary>Ids that no other subscription has, in this history or another.</summary>
     /// <param name="history">The cluster's history.</param>
     /// <param name="name">The subscription.</param>
-    public static EventIds Own(ulong history, string name)
+    public static EventIds Unique(ulong history, string name)
     {
         var mark = XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(name), (long)history);
         return new EventIds(mark.ToString("x16", CultureInfo.InvariantCulture));

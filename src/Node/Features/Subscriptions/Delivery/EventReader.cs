@@ -11,13 +11,13 @@ internal interface IEventSink
     bool IsFull { get; }
 
     /// <summary>The position of the first event that it needs.</summary>
-    EventPlace Wanted { get; }
+    EventPlace NextNeeded { get; }
 
     /// <summary>Receives the next event.</summary>
-    void Add(EventPlace place, EventFacts facts);
+    void Add(EventPlace position, EventFacts facts);
 
     /// <summary>Reports that there are no more events before a position.</summary>
-    void ReadUpTo(EventPlace place);
+    void ReadUpTo(EventPlace position);
 }
 
 /// <summary>
@@ -75,7 +75,7 @@ _sink = sink;
 
     bool IChangeReceiver.IsFull => _sink.IsFull;
 
-    bool IChangeReceiver.LacksRoom => _isBlocked;
+    bool IChangeReceiver.LacksMemory => _isBlocked;
 
     /// <summary>Reads a slice.</summary>
     /// <param name="awaited">A revision that must be read now, even if the hub has not reached it yet.</param>
@@ -86,7 +86,7 @@ _sink = sink;
         try
         {
             _isBlocked = false;
-            _row = _sink.Wanted.Revision > _row?.Revision ? null : _row;
+            _row = _sink.NextNeeded.Revision > _row?.Revision ? null : _row;
             return _row is null ? await ReadChangesAsync(awaited, cancellation) : ReadRows(_openView());
         }
         finally
@@ -99,16 +99,16 @@ _sink = sink;
     /// <inheritdoc/>
     public void Dispose() => _cursor.Dispose();
 
-    bool IChangeReceiver.Take(IChangeWalk change)
+    bool IChangeReceiver.Receive(IChangeIterator change)
     {
-        var place = new EventPlace(change.Revision, _cursor.Position);
-        if (place < _sink.Wanted)
+        var position = new EventPlace(change.Revision, _cursor.Position);
+        if (position < _sink.NextNeeded)
         {
             return !_sink.IsFull;
         }
 
-        var judgedAt = change.Kind == ChangeOperation.Delete ? change.Revision - 1 : change.Revision;
-        _isBlocked = !_selector.CanJudge(_openView, judgedAt);
+        var evaluatedAt = change.Kind == ChangeOperation.Delete ? change.Revision - 1 : change.Revision;
+        _isBlocked = !_selector.CanEvaluate(_openView, evaluatedAt);
         if (_isBlocked)
         {
             return false;
@@ -116,7 +116,7 @@ _sink = sink;
 
         if (_selector.Select(change, _openView) is { } facts)
         {
-            _sink.Add(place, facts);
+            _sink.Add(position, facts);
         }
 
         return !_sink.IsFull;
@@ -128,13 +128,13 @@ _sink = sink;
 
     private async ValueTask<bool> ReadChangesAsync(long awaited, CancellationToken cancellation)
     {
-        if (_sink.Wanted.Revision is var wanted && wanted > _cursor.Next)
+        if (_sink.NextNeeded.Revision is var needed && needed > _cursor.Next)
         {
-            _cursor.MoveTo(wanted);
+            _cursor.MoveTo(needed);
         }
 
         var step = await _cursor.ReadAsync(this, cancellation);
-        _sink.ReadUpTo(new EventPlace(_cursor.Next, _cursor.IsInside ? _cursor.Position + 1 : 0));
+        _sink.ReadUpTo(new EventPlace(_cursor.Next, _cursor.IsInsideTransaction ? _cursor.Position + 1 : 0));
         if (step == FeedStep.AtEnd && _cursor.Next <= awaited)
         {
             _cursor.MoveTo(_cursor.Next);
@@ -147,7 +147,7 @@ _sink = sink;
     private bool ReadRows(IRowReader view)
     {
         var revision = _row!.Value.Revision;
-        if (revision == 0 || revision < view.OldestRevision || !_selector.CanJudge(_openView, revision))
+        if (revision == 0 || revision < view.OldestRevision || !_selector.CanEvaluate(_openView, revision))
         {
             return false;
         }
@@ -160,18 +160,18 @@ var left = (long)BytesInSlice;
         {
             foreach (var row in view.Range(table, _rest, revision))
             {
-                var place = _row.Value;
-                if (place >= _sink.Wanted && _selector.Select(view, table, row, revision, time) is { } facts)
+                var position = _row.Value;
+                if (position >= _sink.NextNeeded && _selector.Select(view, table, row, revision, time) is { } facts)
                 {
-                    _sink.Add(place, facts);
+                    _sink.Add(position, facts);
                 }
 
-                _row = place.Next;
+                _row = position.Next;
                 left -= CostOfRow + row.Key.Length + row.Value.Length;
                 if (left <= 0 || _sink.IsFull)
                 {
                     _rest = _rest with { Start = (byte[])[.. row.Key.Span, 0] };
-                    _sink.ReadUpTo(place.Next);
+                    _sink.ReadUpTo(position.Next);
                     return true;
                 }
             }

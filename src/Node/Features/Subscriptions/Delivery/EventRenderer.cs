@@ -26,7 +26,7 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     /// <summary>
     /// Events up to this total length need no reservation, because their request takes about as much.
     /// </summary>
-    private const int Tiny = 8 << 10;
+    private const int UnreservedBytes = 8 << 10;
 
     /// <summary>An event is in memory by itself, and again in the body of a push or in an entry.</summary>
     private const int Copies = 2;
@@ -35,10 +35,10 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     private const int MaximumGrowth = 6;
 
     /// <summary>A longer change is measured first: a buffer that grows would take several times its length.</summary>
-    private const int Short = 64 << 10;
+    private const int MaxBufferedBytes = 64 << 10;
 
     private readonly ChangeJson _json = new();
-    private readonly ArrayBufferWriter<byte> _short = new();
+    private readonly ArrayBufferWriter<byte> _buffer = new();
     private readonly RowShaper _shaper = new(tables);
 
     /// <summary>The total length of all that it has rendered.</summary>
@@ -57,17 +57,17 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     /// <summary>An event for its next attempt.</summary>
     public DeliveredEvent? Render(PendingEvent pending)
     {
-        var place = pending.Place;
+        var position = pending.Place;
 var attempt = pending.Attempts + 1;
 var facts = pending.Facts!;
-        if (Compose(HeadOf(place, facts.Time, attempt), pending) is not { } json)
+        if (Compose(HeadOf(position, facts.Time, attempt), pending) is not { } json)
         {
             return null;
         }
 
-        facts = pending.IsLetter ? Complete(facts, EventParts.Read(json)) : facts;
+        facts = pending.IsLetter ? Complete(facts, EventFields.Read(json)) : facts;
         var at = UnixTime.FromMicroseconds(facts.Time);
-        return new DeliveredEvent(ids.Of(place), place.Revision, at, facts.Op, facts.Table, facts.Key, attempt, json);
+        return new DeliveredEvent(ids.Of(position), position.Revision, at, facts.Op, facts.Table, facts.Key, attempt, json);
     }
 
     /// <summary>A dead letter's event, as its last attempt had it.</summary>
@@ -79,22 +79,22 @@ var facts = pending.Facts!;
     /// <summary>
     /// Fills in the row's table and key, which a dead letter has only in its change, because a key may be long.
     /// </summary>
-    private static EventFacts Complete(EventFacts facts, EventParts parts) => facts with
+    private static EventFacts Complete(EventFacts facts, EventFields fields) => facts with
     {
-        Op = Encoding.UTF8.GetString(parts.Operation),
-        Table = EventParts.TextOf(parts.Table),
-        Key = parts.Key64.IsEmpty
-            ? Encoding.UTF8.GetBytes(EventParts.TextOf(parts.Key))
-            : JsonElement.Parse(parts.Key64).GetBytesFromBase64(),
+        Op = Encoding.UTF8.GetString(fields.Operation),
+        Table = EventFields.TextOf(fields.Table),
+        Key = fields.Key64.IsEmpty
+            ? Encoding.UTF8.GetBytes(EventFields.TextOf(fields.Key))
+            : JsonElement.Parse(fields.Key64).GetBytesFromBase64(),
     };
 
     /// <summary>The event's own fields, which come before those of its change.</summary>
-    private string HeadOf(EventPlace place, long time, int attempt)
+    private string HeadOf(EventPlace position, long time, int attempt)
     {
         var at = UnixTime.FromMicroseconds(time).ToString("yyyy-MM-ddTHH:mm:ss.fffZ", CultureInfo.InvariantCulture);
         return string.Create(
             CultureInfo.InvariantCulture,
-            $"{{\"id\":\"{ids.Of(place)}\",\"revision\":{place.Revision},\"at\":\"{at}\",\"attempt\":{attempt},");
+            $"{{\"id\":\"{ids.Of(position)}\",\"revision\":{position.Revision},\"at\":\"{at}\",\"attempt\":{attempt},");
     }
 
     private byte[]? Compose(string head, PendingEvent pending)
@@ -138,12 +138,12 @@ var table = Encoding.UTF8.GetBytes(facts.Table);
 
         var json = Array.Empty<byte>();
 var start = head.Length - 1;
-        if (stored <= Short)
+        if (stored <= MaxBufferedBytes)
         {
-            _short.ResetWrittenCount();
-            write(_short);
-            json = new byte[start + _short.WrittenCount];
-            _short.WrittenSpan.CopyTo(json.AsSpan(start));
+            _buffer.ResetWrittenCount();
+            write(_buffer);
+            json = new byte[start + _buffer.WrittenCount];
+            _buffer.WrittenSpan.CopyTo(json.AsSpan(start));
         }
         else
         {
@@ -170,19 +170,19 @@ var start = head.Length - 1;
         // The first event must get through on any node. Further ones only make the batch longer.
         var cost = CostOf(Bytes + (MaximumGrowth * stored));
         var admission = Bytes == 0 ? Admission.OrAlone : Admission.Strict;
-        Denied = Bytes + stored <= Tiny || memory.TryResize(cost, admission) ? 0 : cost;
+        Denied = Bytes + stored <= UnreservedBytes || memory.TryResize(cost, admission) ? 0 : cost;
         return Denied == 0;
     }
 
     /// <summary>
     /// A reservation is capped at the pool's size, so that a very long event does not overdraw other pools.
     /// </summary>
-    private long CostOf(long bytes) => bytes <= Tiny ? 0 : Math.Min(Copies * bytes, memory.Pool.Maximum);
+    private long CostOf(long bytes) => bytes <= UnreservedBytes ? 0 : Math.Min(Copies * bytes, memory.Pool.Maximum);
 
     /// <summary>Copies each piece to its offset in an array. Without an array it only counts.</summary>
     private sealed class PieceWriter(byte[]? target, int start) : IBufferWriter<byte>
     {
-        private byte[] _piece = new byte[Short];
+        private byte[] _piece = new byte[MaxBufferedBytes];
 
         public int End { get; private set; } = start;
 

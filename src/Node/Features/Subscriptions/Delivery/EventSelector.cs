@@ -20,7 +20,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
     private readonly byte[][] _changed = [.. definition.Changed.Select(Encoding.UTF8.GetBytes)];
     private readonly byte[]? _by = definition.By is null ? null : Encoding.UTF8.GetBytes(definition.By);
     private string _lastTable = "";
-    private string? _ownSite;
+    private string? _localSite;
 
     // The filter is bound to the table's definition at the change's time, so every leader selects the same events.
     private (long At, long Revision) _bound = (-1, -1);
@@ -34,7 +34,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
     /// Whether the filter can evaluate the rows of a revision. It can't when the table had lost a column that the
     /// subscription names, and still lacks it: the filter would then drop every event.
     /// </summary>
-    public bool CanJudge(Func<IRowReader> view, long revision)
+    public bool CanEvaluate(Func<IRowReader> view, long revision)
     {
         if (!ReadsRows)
         {
@@ -51,7 +51,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
     /// <summary>The event for the iterator's current change; null when the change is filtered out.</summary>
     /// <param name="change">The iterator.</param>
     /// <param name="rows">Returns a view that is not older than the iterator's.</param>
-    public EventFacts? Select(IChangeWalk change, Func<IRowReader> rows)
+    public EventFacts? Select(IChangeIterator change, Func<IRowReader> rows)
     {
         if (change.Table[0] == '$')
         {
@@ -59,7 +59,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
         }
 
         var site = change.ReadSite();
-        if (site is not null && !definition.IsOfAnySite && site != (_ownSite ??= OwnSite.Read(rows())?.Name))
+        if (site is not null && !definition.IsOfAnySite && site != (_localSite ??= OwnSite.Read(rows())?.Name))
         {
             return null;
         }
@@ -71,7 +71,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
             var row = isDelete ? change.ReadBefore() : change.ReadAfter();
             var former = change.Kind == ChangeOperation.Update && _changed.Length > 0 ? change.ReadBefore() : null;
             Bind(rows(), isDelete ? change.Revision - 1 : change.Revision);
-            lane = Judge(row, former, lane!.Value);
+            lane = Evaluate(row, former, lane!.Value);
         }
 
         _lastTable = Ascii.Equals(change.Table, _lastTable) ? _lastTable : Encoding.UTF8.GetString(change.Table);
@@ -88,7 +88,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
         if (ReadsRows)
         {
             Bind(rows, revision);
-            lane = Judge(row, former: null, lane!.Value);
+            lane = Evaluate(row, former: null, lane!.Value);
         }
 
         return lane is null
@@ -100,7 +100,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
         definition.IsTotal ? 0 : XxHash3.HashToUInt64(key, (long)XxHash3.HashToUInt64(table));
 
     /// <returns>The event's lane; null when the filters leave it out.</returns>
-    private ulong? Judge(Row? row, Row? former, ulong laneOfKey)
+    private ulong? Evaluate(Row? row, Row? former, ulong laneOfKey)
     {
         if (row is null)
         {
@@ -110,13 +110,13 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
 
         try
         {
-            var shown = _shape!.Apply(row.Value);
-            if (!_filter!.Accepts(shown) || (former is not null && !Differ(_shape.Apply(former.Value), shown)))
+            var shaped = _shape!.Apply(row.Value);
+            if (!_filter!.Accepts(shaped) || (former is not null && !Differ(_shape.Apply(former.Value), shaped)))
             {
                 return null;
             }
 
-            var order = _by is null ? "null"u8 : RowFilter.Member(shown, _by).Span;
+            var order = _by is null ? "null"u8 : RowFilter.Member(shaped, _by).Span;
             return order.SequenceEqual("null"u8) ? laneOfKey : LaneOfValue(order);
         }
         catch (Exception unreadable) when (unreadable is JsonException or InvalidOperationException)
@@ -132,7 +132,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
         string? plain = null;
         if (json[0] == '"')
         {
-            plain = json.Contains((byte)'\\') ? $"\"{Core.Changes.EventParts.TextOf(json)}\"" : null;
+            plain = json.Contains((byte)'\\') ? $"\"{Core.Changes.EventFields.TextOf(json)}\"" : null;
         }
         else if (decimal.TryParse(json, NumberStyles.Float, CultureInfo.InvariantCulture, out var exact))
         {

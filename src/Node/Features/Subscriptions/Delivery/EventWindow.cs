@@ -10,10 +10,10 @@ namespace RaftCluster.Node.Features.Subscriptions;
 internal sealed class EventWindow
 {
     /// <summary>The maximum number of unfinished events that are read from the change log.</summary>
-    public const int MostEvents = 10_000;
+    public const int MaxEvents = 10_000;
 
     /// <summary>The maximum memory for them.</summary>
-    public const int MostBytes = 8 << 20;
+    public const int MaxBytes = 8 << 20;
 
     /// <summary>About how much memory an event takes with its lane, besides its key.</summary>
     public const int EventBytes = 512;
@@ -34,7 +34,7 @@ internal sealed class EventWindow
     private readonly ulong _laneRule;
 
     // The saved events that a new leader has yet to find in the change log.
-    private readonly Queue<PendingEvent> _sought = new();
+    private readonly Queue<PendingEvent> _toLocate = new();
 
     // Every event before _read was read or parked. Every event that was ever handed out is before _touched.
     private EventPlace _read;
@@ -57,7 +57,7 @@ internal sealed class EventWindow
 
         if (saved.LaneRule != laneRule && !saved.Parked.IsEmpty)
         {
-            CutAt(saved.Parked.Min(static lane => lane.From));
+            DiscardFrom(saved.Parked.Min(static lane => lane.From));
         }
 
         foreach (var open in saved.Open)
@@ -89,7 +89,7 @@ internal sealed class EventWindow
     public long Bytes => _eventBytes + ((long)ParkedLaneBytes * Parked.Count);
 
     /// <summary>Whether the lanes are complete. Before that, a saved claim may hold a key that looks free.</summary>
-    public bool IsLoaded => _sought.Count == 0;
+    public bool IsLoaded => _toLocate.Count == 0;
 
     public bool IsFull => IsLoaded && (IsAtLimit || Lanes.Ready >= EnoughReady);
 
@@ -97,7 +97,7 @@ internal sealed class EventWindow
     public bool MayNeedRefill => IsLoaded && Parked is { HasCandidates: true, IsRefilling: false };
 
     /// <summary>The first position that it needs from the change log.</summary>
-    public EventPlace Wanted => _sought.TryPeek(out var first) ? first.Place : _read;
+    public EventPlace NextNeeded => _toLocate.TryPeek(out var first) ? first.Place : _read;
 
     /// <summary>The oldest change that it holds; null for none.</summary>
     public PendingEvent? Oldest => _changes.Count > 0 ? _changes.First().Value : null;
@@ -107,48 +107,48 @@ internal sealed class EventWindow
         (Oldest?.Place ?? _read).Revision, static (oldest, lane) => Math.Min(oldest, lane.From.Revision));
 
     private bool IsAtLimit =>
-        _changes.Count >= MostEvents || Bytes >= MostBytes || _budget?.MayGrow(Bytes, HasConsumers) == false;
+        _changes.Count >= MaxEvents || Bytes >= MaxBytes || _budget?.MayGrow(Bytes, HasConsumers) == false;
 
-    public PendingEvent? Find(EventPlace place) =>
-        _changes.GetValueOrDefault(place) ?? _letters.GetValueOrDefault(place);
+    public PendingEvent? Find(EventPlace position) =>
+        _changes.GetValueOrDefault(position) ?? _letters.GetValueOrDefault(position);
 
     /// <summary>Whether an event at this position can have been handed out.</summary>
-    public bool HasPassed(EventPlace place) => place < _read;
+    public bool HasPassed(EventPlace position) => position < _read;
 
     /// <summary>Adds the next event of the change log, unless it is already finished or its lane is parked.</summary>
-    public void Add(EventPlace place, EventFacts facts)
+    public void Add(EventPlace position, EventFacts facts)
     {
-        ReadUpTo(place);
-        if (_sought.TryPeek(out var sought) && sought.Place == place && _budget?.MayLoad(Bytes) == false)
+        ReadUpTo(position);
+        if (_toLocate.TryPeek(out var saved) && saved.Place == position && _budget?.MayLoad(Bytes) == false)
         {
             HasForgotten = true;
-            CutAt(place);
+            DiscardFrom(position);
         }
 
-        if (_sought.TryPeek(out sought) && sought.Place == place)
+        if (_toLocate.TryPeek(out saved) && saved.Place == position)
         {
-            Complete(_sought.Dequeue(), facts);
+            Complete(_toLocate.Dequeue(), facts);
         }
-        else if (place >= _read && !Parked.Contains(facts.Lane))
+        else if (position >= _read && !Parked.Contains(facts.Lane))
         {
-            AddChange(place, facts);
+            AddChange(position, facts);
         }
 
-        _read = EventPlace.Max(_read, place.Next);
+        _read = EventPlace.Max(_read, position.Next);
     }
 
     /// <summary>
     /// Records that there are no more events before a position. Saved events before it are finished, because a changed
     /// filter has left them out.
     /// </summary>
-    public void ReadUpTo(EventPlace place)
+    public void ReadUpTo(EventPlace position)
     {
-        while (_sought.TryPeek(out var sought) && sought.Place < place)
+        while (_toLocate.TryPeek(out var saved) && saved.Place < position)
         {
-            Finish(_sought.Dequeue());
+            Finish(_toLocate.Dequeue());
         }
 
-        _read = EventPlace.Max(_read, place);
+        _read = EventPlace.Max(_read, position);
     }
 
     /// <summary>
@@ -163,7 +163,7 @@ internal sealed class EventWindow
 
         foreach (var (lane, hasFailed) in Lanes.Backlogs(2 * LaneEvents))
         {
-            if (Parked.Count >= MostEvents && !Parked.Contains(lane))
+            if (Parked.Count >= MaxEvents && !Parked.Contains(lane))
             {
                 continue;
             }
@@ -181,43 +181,43 @@ internal sealed class EventWindow
     public EventPlace? BeginRefill() => IsLoaded ? Parked.BeginRefill(lane => Lanes.ChangesOf(lane) == 0) : null;
 
     /// <summary>Adds an event that was read again for the parked lanes.</summary>
-    public void Refill(EventPlace place, EventFacts facts)
+    public void Refill(EventPlace position, EventFacts facts)
     {
-        RefilledUpTo(place);
-        if (Parked.Takes(facts.Lane, place))
+        RefilledUpTo(position);
+        if (Parked.Accepts(facts.Lane, position))
         {
             if (Lanes.ChangesOf(facts.Lane) < LaneEvents)
             {
-                AddChange(place, facts);
+                AddChange(position, facts);
             }
             else
             {
-                Parked.Park(facts.Lane, place);
+                Parked.Park(facts.Lane, position);
             }
         }
 
-        RefilledUpTo(place.Next);
+        RefilledUpTo(position.Next);
     }
 
     /// <summary>Records that the lanes being refilled have no more events before a position.</summary>
-    public void RefilledUpTo(EventPlace place)
+    public void RefilledUpTo(EventPlace position)
     {
-        Parked.Advance(place, _read);
+        Parked.Advance(position, _read);
         _budget?.Resize(Bytes);
     }
 
     /// <summary>Whether there is memory for this many more dead letters.</summary>
-    public bool HasRoomForLetters(int count) => _budget?.MayAdd((long)count * EventBytes) != false;
+    public bool HasMemoryForLetters(int count) => _budget?.MayAdd((long)count * EventBytes) != false;
 
     /// <summary>Adds a dead letter, unless its event is already in the window.</summary>
-    public void AddLetter(EventPlace place, EventFacts facts)
+    public void AddLetter(EventPlace position, EventFacts facts)
     {
-        if (Find(place) is null)
+        if (Find(position) is null)
         {
-            Insert(new PendingEvent(place, isLetter: true));
+            Insert(new PendingEvent(position, isLetter: true));
         }
 
-        if (_letters.GetValueOrDefault(place) is { Facts: null } letter)
+        if (_letters.GetValueOrDefault(position) is { Facts: null } letter)
         {
             Complete(letter, facts);
         }
@@ -264,9 +264,9 @@ internal sealed class EventWindow
             Parked.OnLeft(facts.Lane);
         }
 
-        while (_sought.TryPeek(out var sought) && sought.IsFinished)
+        while (_toLocate.TryPeek(out var saved) && saved.IsFinished)
         {
-            _ = _sought.Dequeue();
+            _ = _toLocate.Dequeue();
         }
     }
 
@@ -281,7 +281,7 @@ internal sealed class EventWindow
         var open = _changes.Values.TakeWhile(one => one.Place < _touched).ToList();
         var reached = _changes.Values.Skip(open.Count).FirstOrDefault()?.Place ?? _read;
 #if CHAOS
-        open.RemoveAll(one => one.Claim < 0 && StateMachine.Mutant.Is(StateMachine.Mutant.ProgressBeforeAnswer));
+        open.RemoveAll(one => one.Claim < 0 && StateMachine.Mutant.Is(StateMachine.Mutant.ProgressBeforeResponse));
 #endif
         var others = open.Concat(_letters.Values).Where(one => !ending.Contains(one)).Select(one => one.ToOpen());
         var kept = ending.Where(one => keepsEnding && !one.IsFinished)
@@ -298,15 +298,15 @@ internal sealed class EventWindow
     private void Load(OpenEvent open)
     {
         var isCut = !open.IsLetter && open.Place >= _read;
-        var hasRoom = _budget?.MayLoad(Bytes) != false;
-        if (!open.IsLetter && !isCut && !hasRoom)
+        var hasMemory = _budget?.MayLoad(Bytes) != false;
+        if (!open.IsLetter && !isCut && !hasMemory)
         {
             HasForgotten = true;
             _read = _touched = open.Place;
-            Parked.CutAt(open.Place);
+            Parked.DiscardFrom(open.Place);
         }
 
-        if (isCut || !hasRoom)
+        if (isCut || !hasMemory)
         {
             return;
         }
@@ -321,7 +321,7 @@ internal sealed class EventWindow
         Insert(pending);
         if (!open.IsLetter)
         {
-            _sought.Enqueue(pending);
+            _toLocate.Enqueue(pending);
         }
     }
 
@@ -329,22 +329,22 @@ internal sealed class EventWindow
     /// Discards the saved progress from a position on, which is before all events that are still to be located. Those
     /// events are delivered again, even finished ones.
     /// </summary>
-    private void CutAt(EventPlace place)
+    private void DiscardFrom(EventPlace position)
     {
-        while (_sought.TryDequeue(out var sought))
+        while (_toLocate.TryDequeue(out var saved))
         {
-            Finish(sought);
+            Finish(saved);
         }
 
-        Parked.CutAt(place);
-        _read = _touched = place;
+        Parked.DiscardFrom(position);
+        _read = _touched = position;
     }
 
-    private void AddChange(EventPlace place, EventFacts facts)
+    private void AddChange(EventPlace position, EventFacts facts)
     {
-        if (Find(place) is null)
+        if (Find(position) is null)
         {
-            var pending = new PendingEvent(place, isLetter: false);
+            var pending = new PendingEvent(position, isLetter: false);
             Insert(pending);
             Complete(pending, facts);
         }

@@ -6,12 +6,12 @@ namespace RaftCluster.Node.Features.Subscriptions;
 internal interface IPusher
 {
     /// <summary>Why this node would not call a receiver; null when it is allowed.</summary>
-    string? Refuse(PushTarget target);
+    string? Reject(PushTarget target);
 
     /// <summary>Sends the events of one subscription, on the node that leads.</summary>
     /// <param name="deliveries">The subscription.</param>
-    /// <param name="over">Cancelled when the leadership ends, or the definition or the secret changes.</param>
-    Task PushAsync(IDeliveries deliveries, CancellationToken over);
+    /// <param name="stopped">Cancelled when the leadership ends, or the definition or the secret changes.</param>
+    Task PushAsync(IDeliveries deliveries, CancellationToken stopped);
 }
 
 /// <summary>A subscription as its pusher sees it. Safe from any thread.</summary>

@@ -14,9 +14,9 @@ internal sealed class LaneRefill(Subscription subscription, SubscriptionServices
     private EventReader? _reader;
 
     bool IEventSink.IsFull =>
-        subscription.Look(static ledger => ledger.Window.IsFull || !ledger.Window.Parked.IsRefilling);
+        subscription.Inspect(static ledger => ledger.Window.IsFull || !ledger.Window.Parked.IsRefilling);
 
-    EventPlace IEventSink.Wanted => subscription.Look(static ledger => ledger.Window.Parked.Reached);
+    EventPlace IEventSink.NextNeeded => subscription.Inspect(static ledger => ledger.Window.Parked.Reached);
 
     /// <summary>Reads a slice, if a lane needs one.</summary>
     /// <param name="firstReader">The revision that the window's first reader has reached.</param>
@@ -27,7 +27,7 @@ internal sealed class LaneRefill(Subscription subscription, SubscriptionServices
         if (!IsRefilling())
         {
             Dispose();
-            if (subscription.Look(static ledger => ledger.Window.BeginRefill()) is not { } from)
+            if (subscription.Inspect(static ledger => ledger.Window.BeginRefill()) is not { } from)
             {
                 return false;
             }
@@ -46,13 +46,13 @@ internal sealed class LaneRefill(Subscription subscription, SubscriptionServices
         _reader = null;
     }
 
-    void IEventSink.Add(EventPlace place, EventFacts facts) => subscription.Look(ledger =>
+    void IEventSink.Add(EventPlace position, EventFacts facts) => subscription.Inspect(ledger =>
     {
-        ledger.Window.Refill(place, facts);
+        ledger.Window.Refill(position, facts);
         return true;
     });
 
-    void IEventSink.ReadUpTo(EventPlace place) => subscription.Change(ledger => ledger.Window.RefilledUpTo(place));
+    void IEventSink.ReadUpTo(EventPlace position) => subscription.Change(ledger => ledger.Window.RefilledUpTo(position));
 
-    private bool IsRefilling() => subscription.Look(static ledger => ledger.Window.Parked.IsRefilling);
+    private bool IsRefilling() => subscription.Inspect(static ledger => ledger.Window.Parked.IsRefilling);
 }

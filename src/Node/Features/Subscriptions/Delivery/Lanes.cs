@@ -109,21 +109,21 @@ pending.IsFinished = isFinished;
     }
 
     /// <summary>The oldest ready events, one of each lane.</summary>
-    public List<PendingEvent> ForWorker(int most) => _ready.Min is { GoesAlone: true } first
+    public List<PendingEvent> ForWorker(int maxCount) => _ready.Min is { GoesAlone: true } first
         ? [first]
-        : [.. _ready.TakeWhile(static one => !one.GoesAlone).Take(most)];
+        : [.. _ready.TakeWhile(static one => !one.GoesAlone).Take(maxCount)];
 
     /// <summary>The events of one request: one that has failed before, or several that have not.</summary>
-    public List<PendingEvent> ForRequest(int most)
+    public List<PendingEvent> ForRequest(int maxCount)
     {
         if (_ready.Min is not { } first)
         {
             return [];
         }
 
-        return !IsUntried(first) || most == 1
+        return !IsUntried(first) || maxCount == 1
             ? [first]
-            : [.. _ready.SelectMany(head => Untried(_lanes[head.Facts!.Lane])).Take(most)];
+            : [.. _ready.SelectMany(head => Untried(_lanes[head.Facts!.Lane])).Take(maxCount)];
     }
 
     private static IEnumerable<PendingEvent> Untried(Lane lane) =>

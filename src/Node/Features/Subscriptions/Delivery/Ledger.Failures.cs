@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Features.Subscriptions;
 internal sealed partial class Ledger
 {
     /// <summary>The longest time that an event waits beyond its receiver's pause.</summary>
-    private static readonly TimeSpan _longestDeferral = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan _maxDeferral = TimeSpan.FromMinutes(5);
 
     /// <summary>Applies the outcome of a push.</summary>
     public void Report(long claim, DeliveryOutcome outcome)
@@ -68,7 +68,7 @@ internal sealed partial class Ledger
             var cause = pending.Why ?? (pending == head ? "an attempt failed" : "it waited behind a failing event");
             pending.Why = Shorten($"the hold ran out: {cause}");
             pending.IsExpired = true;
-            MarkDying(pending);
+            QueueDeadLetter(pending);
             Window.Touch(pending);
             Version++;
             if (!_definition.StopsOnFailure)
@@ -85,11 +85,11 @@ internal sealed partial class Ledger
     /// </summary>
     private void Defer(PendingEvent pending, string why, bool othersGotThrough)
     {
-        NoteFailure(pending, why);
+        RecordFailure(pending, why);
         var pause = TimeSpan.FromMilliseconds(_backoff.Until - Now);
         if (pending.Deferrals > 0)
         {
-            pause += Backoff.Of(pending.Deferrals - 1, TimeSpan.FromSeconds(1), _longestDeferral);
+            pause += Backoff.Of(pending.Deferrals - 1, TimeSpan.FromSeconds(1), _maxDeferral);
         }
 
         pending.Deferrals += pending.Deferrals == 0 || othersGotThrough ? 1 : 0;
@@ -102,13 +102,13 @@ internal sealed partial class Ledger
     /// </summary>
     private void FailWithPause(PendingEvent pending, string why, TimeSpan pause, bool mayBeLast)
     {
-        NoteFailure(pending, why);
+        RecordFailure(pending, why);
         pending.GoesAlone = true;
         var schedule = _definition.Retries.Sum(static retry => retry.TotalMilliseconds);
         if (mayBeLast && Now - pending.FirstFailure >= schedule)
         {
             pending.Attempts++;
-            GiveUp(pending);
+            StopRetrying(pending);
             return;
         }
 
@@ -117,7 +117,7 @@ internal sealed partial class Ledger
 
     private void Fail(PendingEvent pending, string why, TimeSpan? after, bool mayBeLast = true)
     {
-        NoteFailure(pending, why);
+        RecordFailure(pending, why);
         pending.Attempts++;
 #if CHAOS
         if (StateMachine.Mutant.Is(StateMachine.Mutant.PassFailedEvent))
@@ -131,7 +131,7 @@ internal sealed partial class Ledger
         pending.GoesAlone = isSpent && !mayBeLast;
         if (isSpent && mayBeLast)
         {
-            GiveUp(pending);
+            StopRetrying(pending);
             return;
         }
 
@@ -140,7 +140,7 @@ internal sealed partial class Ledger
         Delay(pending, after ?? scheduled * (1 + (RandomNumbers.Next(0, 1000) / 10_000.0)));
     }
 
-    private void NoteFailure(PendingEvent pending, string why)
+    private void RecordFailure(PendingEvent pending, string why)
     {
         pending.FirstFailure ??= Now;
         pending.Why = LastFailure = Shorten(why);
@@ -149,25 +149,25 @@ internal sealed partial class Ledger
         Version++;
     }
 
-    private void GiveUp(PendingEvent pending)
+    private void StopRetrying(PendingEvent pending)
     {
         Window.Lanes.Set(pending, claim: 0, PendingEvent.Never);
         if (!_definition.StopsOnFailure)
         {
-            MarkDying(pending);
+            QueueDeadLetter(pending);
         }
     }
 
-    private void MarkDying(PendingEvent pending)
+    private void QueueDeadLetter(PendingEvent pending)
     {
         // The set may have an older object for the same event, which the window has dropped and read again.
-        _ = _dying.Remove(pending);
-        _ = _dying.Add(pending);
+        _ = _pendingDeadLetters.Remove(pending);
+        _ = _pendingDeadLetters.Add(pending);
     }
 
     private void Delay(PendingEvent pending, TimeSpan pause)
     {
-        var milliseconds = (long)Math.Min(pause.TotalMilliseconds, LongestPause.TotalMilliseconds);
+        var milliseconds = (long)Math.Min(pause.TotalMilliseconds, MaxPause.TotalMilliseconds);
         Window.Lanes.Set(pending, claim: 0, due: milliseconds > 0 ? Now + milliseconds : 0);
     }
 }

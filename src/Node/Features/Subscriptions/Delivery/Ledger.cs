@@ -20,9 +20,9 @@ internal sealed record Verdict(EventPlace Place, bool IsDone, TimeSpan? After = 
 internal sealed partial class Ledger
 {
     /// <summary>The longest pause that a worker or a receiver can ask for.</summary>
-    public static readonly TimeSpan LongestPause = TimeSpan.FromDays(30);
+    public static readonly TimeSpan MaxPause = TimeSpan.FromDays(30);
 
-    private const int LongestWhy = 500;
+    private const int MaxReasonLength = 500;
 
     /// <summary>For this long after a worker's request, the subscription counts as having workers.</summary>
     private static readonly TimeSpan _workerTimeout = TimeSpan.FromMinutes(1);
@@ -31,13 +31,13 @@ internal sealed partial class Ledger
     private readonly TimeProvider _time;
     private readonly ulong _cluster;
     private readonly long _rowsAt;
-    private readonly Dictionary<long, Holding> _claims = [];
+    private readonly Dictionary<long, ActiveClaim> _claims = [];
     private readonly ReceiverBackoff _backoff = new();
     private long _lastPush;
     private long? _lastTake;
 
     // In the order of their changes, so that a key's dead letters are written in order.
-    private readonly SortedSet<PendingEvent> _dying =
+    private readonly SortedSet<PendingEvent> _pendingDeadLetters =
         new(Comparer<PendingEvent>.Create(static (one, other) => one.Place.CompareTo(other.Place)));
 
     /// <summary>
@@ -62,10 +62,10 @@ FailingSince = saved.FailingSince;
         Window = new EventWindow(saved, definition.LaneRule(), budget);
         foreach (var claim in Window.Events.Where(static one => one.Claim != 0).GroupBy(static one => one.Claim))
         {
-            _claims[claim.Key] = new Holding([.. claim]) { Since = time.GetTimestamp() };
+            _claims[claim.Key] = new ActiveClaim([.. claim]) { Since = time.GetTimestamp() };
         }
 
-        _dying.UnionWith(Window.Events.Where(one => one.Due == PendingEvent.Never && !definition.StopsOnFailure));
+        _pendingDeadLetters.UnionWith(Window.Events.Where(one => one.Due == PendingEvent.Never && !definition.StopsOnFailure));
     }
 
     public EventWindow Window { get; }
@@ -87,13 +87,13 @@ FailingSince = saved.FailingSince;
 
     public long Failed { get; private set; }
 
-    public long Buried { get; private set; }
+    public long DeadLettered { get; private set; }
 
     /// <summary>The events that wait to be written as dead letters. Their keys wait with them.</summary>
-    public IEnumerable<PendingEvent> Dying => _dying.Where(static one => one is { Facts: not null, IsFinished: false });
+    public IEnumerable<PendingEvent> PendingDeadLetters => _pendingDeadLetters.Where(static one => one is { Facts: not null, IsFinished: false });
 
     /// <summary>The dead letters that were delivered by a replay, and whose rows are still to be removed.</summary>
-    public HashSet<EventPlace> Revived { get; } = [];
+    public HashSet<EventPlace> RedeliveredLetters { get; } = [];
 
     /// <summary>Whether events can be handed out now.</summary>
     public bool HasReady =>
@@ -104,9 +104,9 @@ FailingSince = saved.FailingSince;
     /// <summary>Ends the expired claims, and makes the due retries ready.</summary>
     public void Advance()
     {
-        foreach (var (claim, holding) in _claims)
+        foreach (var (claim, active) in _claims)
         {
-            if (claim > 0 && _time.GetElapsedTime(holding.Since) >= _definition.ClaimFor)
+            if (claim > 0 && _time.GetElapsedTime(active.Since) >= _definition.ClaimFor)
             {
                 // Count it as an attempt. Otherwise an event that crashes each worker would be delivered for ever.
                 var events = HeldBy(claim);
@@ -121,7 +121,7 @@ FailingSince = saved.FailingSince;
     }
 
     /// <summary>Records a worker's request for events, so that the window may use more of the node's memory.</summary>
-    public void NoteWorker()
+    public void RecordWorker()
     {
         _lastTake = _time.GetTimestamp();
         Window.HasConsumers = Pause is null;
@@ -129,7 +129,7 @@ FailingSince = saved.FailingSince;
 
     /// <summary>Hands out ready events under a new claim.</summary>
     /// <returns>The claim and its events; none when nothing is ready.</returns>
-    public (long Claim, List<PendingEvent> Events) Claim(int most)
+    public (long Claim, List<PendingEvent> Events) Claim(int maxCount)
     {
         if (!HasReady)
         {
@@ -137,10 +137,10 @@ FailingSince = saved.FailingSince;
         }
 
         var isPush = _definition.Push is not null;
-        var events = isPush ? Window.Lanes.ForRequest(most) : Window.Lanes.ForWorker(most);
+        var events = isPush ? Window.Lanes.ForRequest(maxCount) : Window.Lanes.ForWorker(maxCount);
         var claim = isPush ? --_lastPush : ++LastClaim;
         events.ForEach(one => Window.Claim(one, claim));
-        _claims[claim] = new Holding(events) { Since = _time.GetTimestamp() };
+        _claims[claim] = new ActiveClaim(events) { Since = _time.GetTimestamp() };
         Version += isPush ? 0 : 1;
         return (claim, events);
     }
@@ -164,9 +164,9 @@ FailingSince = saved.FailingSince;
     /// <returns>How many events it holds; 0 when it has ended.</returns>
     public int Extend(long claim)
     {
-        if (_claims.TryGetValue(claim, out var holding))
+        if (_claims.TryGetValue(claim, out var active))
         {
-            holding.Since = _time.GetTimestamp();
+            active.Since = _time.GetTimestamp();
         }
 
         return CountOrEnd(claim);
@@ -180,7 +180,7 @@ FailingSince = saved.FailingSince;
     public EventPlace? Settle(long claim, IReadOnlyList<Verdict> verdicts, out int open)
     {
         open = 0;
-        if (verdicts.FirstOrDefault(verdict => !MayJudge(claim, verdict)) is { } foreign)
+        if (verdicts.FirstOrDefault(verdict => !MaySettle(claim, verdict)) is { } foreign)
         {
             return foreign.Place;
         }
@@ -224,7 +224,7 @@ FailingSince = saved.FailingSince;
     public void Resume()
     {
         var waiting = Window.Events.Where(static one => one is { Claim: 0, Due: > 0 });
-        foreach (var pending in waiting.Where(one => _definition.StopsOnFailure || !_dying.Contains(one)))
+        foreach (var pending in waiting.Where(one => _definition.StopsOnFailure || !_pendingDeadLetters.Contains(one)))
         {
             Window.Lanes.Set(pending, claim: 0, due: 0);
         }
@@ -237,9 +237,9 @@ FailingSince = saved.FailingSince;
     /// <summary>Has dead letters delivered again, each with all its attempts.</summary>
     public void Replay(IEnumerable<(EventPlace Place, EventFacts Facts)> letters)
     {
-        foreach (var (place, facts) in letters.Where(letter => !Revived.Contains(letter.Place)))
+        foreach (var (position, facts) in letters.Where(letter => !RedeliveredLetters.Contains(letter.Place)))
         {
-            Window.AddLetter(place, facts);
+            Window.AddLetter(position, facts);
         }
 
         Version++;
@@ -248,11 +248,11 @@ FailingSince = saved.FailingSince;
     /// <summary>
     /// Records that dead letters were written. Their keys continue, unless the subscription stops a key on failure.
     /// </summary>
-    public void Bury(IReadOnlySet<PendingEvent> events)
+    public void OnDeadLettersWritten(IReadOnlySet<PendingEvent> events)
     {
         foreach (var pending in events)
         {
-            _ = _dying.Remove(pending);
+            _ = _pendingDeadLetters.Remove(pending);
             if (!_definition.StopsOnFailure)
             {
                 Window.Finish(pending);
@@ -260,7 +260,7 @@ FailingSince = saved.FailingSince;
             else if (pending.IsFinished)
             {
                 // It was delivered while its letter was written.
-                _ = Revived.Add(pending.Place);
+                _ = RedeliveredLetters.Add(pending.Place);
             }
             else
             {
@@ -268,16 +268,16 @@ FailingSince = saved.FailingSince;
             }
         }
 
-        _ = _dying.RemoveWhere(static one => one.IsFinished);
-        Buried += events.Count;
+        _ = _pendingDeadLetters.RemoveWhere(static one => one.IsFinished);
+        DeadLettered += events.Count;
     }
 
     /// <summary>Stops delivering the dead letters, which are all about to be removed.</summary>
     public void ForgetLetters()
     {
         Window.Letters.ToList().ForEach(Window.Finish);
-        _ = _dying.RemoveWhere(static one => one.IsFinished);
-        Revived.Clear();
+        _ = _pendingDeadLetters.RemoveWhere(static one => one.IsFinished);
+        RedeliveredLetters.Clear();
         Version++;
     }
 
@@ -293,11 +293,11 @@ FailingSince = saved.FailingSince;
         };
 
     private static string Shorten(string why) =>
-        why.Length <= LongestWhy
+        why.Length <= MaxReasonLength
             ? why
-            : why[..(char.IsHighSurrogate(why[LongestWhy - 1]) ? LongestWhy - 1 : LongestWhy)];
+            : why[..(char.IsHighSurrogate(why[MaxReasonLength - 1]) ? MaxReasonLength - 1 : MaxReasonLength)];
 
-    private bool MayJudge(long claim, Verdict verdict) => Window.Find(verdict.Place) is { } pending
+    private bool MaySettle(long claim, Verdict verdict) => Window.Find(verdict.Place) is { } pending
         ? pending.Claim == claim || (pending.Returned == claim && !verdict.IsDone)
         : Window.HasPassed(verdict.Place);
 
@@ -318,10 +318,10 @@ FailingSince = saved.FailingSince;
     private void Succeed(PendingEvent pending)
     {
         Window.Finish(pending);
-        _ = _dying.Remove(pending);
+        _ = _pendingDeadLetters.Remove(pending);
         if (pending.IsLetter)
         {
-            _ = Revived.Add(pending.Place);
+            _ = RedeliveredLetters.Add(pending.Place);
         }
 
         FailingSince = 0;
@@ -329,7 +329,7 @@ Delivered = Delivered + 1;
 Version = Version + 1;
     }
 
-    private sealed class Holding(List<PendingEvent> events)
+    private sealed class ActiveClaim(List<PendingEvent> events)
     {
         public List<PendingEvent> Events => events;
 

@@ -68,13 +68,13 @@ internal sealed class LetterQuota
     {
         lock (_gate)
         {
-            var own = _tallies.Values.Where(other => other.Owner == tally.Owner).ToList();
-            if (own.Sum(static other => other.StoredBytes) >= DeadLetters.MostBytes)
+            var owned = _tallies.Values.Where(other => other.Owner == tally.Owner).ToList();
+            if (owned.Sum(static other => other.StoredBytes) >= DeadLetters.MaxBytes)
             {
                 return $"the subscriptions of the token '{tally.Owner}' have as many dead letters as a token may";
             }
 
-            var ofTable = own.Where(other => (other.Table ?? table) == table).Sum(static other => other.StoredBytes);
+            var ofTable = owned.Where(other => (other.Table ?? table) == table).Sum(static other => other.StoredBytes);
             if (tally.Owner is not null && ofTable >= tableQuota)
             {
                 return $"the dead letters of the token '{tally.Owner}' are as long as the quota of {table}";

@@ -45,9 +45,9 @@ internal sealed class ParkedLanes
     /// <summary>
     /// Forgets the lanes that were parked at a position or later, because the window reads all of that again.
     /// </summary>
-    public void CutAt(EventPlace place)
+    public void DiscardFrom(EventPlace position)
     {
-        foreach (var lane in _from.Where(lane => lane.Value >= place).ToList())
+        foreach (var lane in _from.Where(lane => lane.Value >= position).ToList())
         {
             _ = _from.Remove(lane.Key);
         }
@@ -78,15 +78,15 @@ internal sealed class ParkedLanes
     }
 
     /// <summary>Whether a lane needs this event from the second reader.</summary>
-    public bool Takes(ulong lane, EventPlace place) => _refilling.Contains(lane) && place >= _from[lane];
+    public bool Accepts(ulong lane, EventPlace position) => _refilling.Contains(lane) && position >= _from[lane];
 
     /// <summary>
     /// Records that the second reader has read all before a position. When it reaches the first reader, its lanes are
     /// complete.
     /// </summary>
-    public void Advance(EventPlace place, EventPlace firstReader)
+    public void Advance(EventPlace position, EventPlace firstReader)
     {
-        _reached = EventPlace.Max(_reached, place);
+        _reached = EventPlace.Max(_reached, position);
         if (_reached < firstReader)
         {
             return;

@@ -38,9 +38,9 @@ internal sealed record PushSecrets(
     public static byte[] NewKey() => RandomNumberGenerator.GetBytes(32);
 
     /// <summary>Formats a key as Standard Webhooks does.</summary>
-    public static string Show(byte[] key) => Prefix + Convert.ToBase64String(key);
+    public static string FormatKey(byte[] key) => Prefix + Convert.ToBase64String(key);
 
-    /// <summary>Reads what <see cref="Show"/> writes; null when it is something else.</summary>
+    /// <summary>Reads what <see cref="FormatKey"/> writes; null when it is something else.</summary>
     public static byte[]? ParseKey(string secret)
     {
         var key = new byte[64];

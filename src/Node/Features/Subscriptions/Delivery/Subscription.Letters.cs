@@ -28,12 +28,12 @@ internal sealed partial class Subscription
     /// <returns>False when the node lacks the memory; null when nothing was done for another reason.</returns>
     public async ValueTask<bool?> ReplayLettersAsync(CancellationToken cancellation)
     {
-        bool? hasRoom = null;
-        _ = await InTurnAsync(
+        bool? fits = null;
+        _ = await UnderSaveLockAsync(
             () =>
             {
-                hasRoom = Look(ledger => ledger.Window.HasRoomForLetters(_letters.Count - ledger.Window.Letters.Count));
-                if (hasRoom.Value)
+                fits = Inspect(ledger => ledger.Window.HasMemoryForLetters(_letters.Count - ledger.Window.Letters.Count));
+                if (fits.Value)
                 {
                     using var rows = Store.Read();
                     var letters = DeadLetters.Read(rows, Name)
@@ -44,12 +44,12 @@ internal sealed partial class Subscription
                 return new(true);
             },
             cancellation);
-        return hasRoom;
+        return fits;
     }
 
     /// <summary>Whether an event that the ledger no longer has became a dead letter. Call it under the lock.</summary>
-    public bool IsDead(Ledger ledger, EventPlace place) =>
-        ledger.Window.Find(place) is null && !ledger.Revived.Contains(place) && FindLetters([place]).Count > 0;
+    public bool IsDead(Ledger ledger, EventPlace position) =>
+        ledger.Window.Find(position) is null && !ledger.RedeliveredLetters.Contains(position) && FindLetters([position]).Count > 0;
 
     /// <summary>Counts the stored letters, and completes the replayed ones.</summary>
     private void LoadLetters(IRowReader rows)
@@ -94,7 +94,7 @@ var bytes = 0L;
         }
 
         using var rows = Store.Read();
-        return [.. places.Select(place => DeadLetters.Find(rows, Name, place)).OfType<DeadLetter>()];
+        return [.. places.Select(position => DeadLetters.Find(rows, Name, position)).OfType<DeadLetter>()];
     }
 
     /// <summary>Renders some of the events that are to become dead letters. The others come later.</summary>
@@ -104,8 +104,8 @@ var bytes = 0L;
         HashSet<PendingEvent> events = [];
         List<DeadLetter> letters = [];
         List<Operation.Put> pieces = [];
-        var dying = Look(static ledger => ledger.Dying.Take(LettersAtOnce).ToList());
-        if (dying.Count == 0 || _services.IsDiskLow())
+        var candidates = Inspect(static ledger => ledger.PendingDeadLetters.Take(MaxLettersPerTransaction).ToList());
+        if (candidates.Count == 0 || _services.IsDiskLow())
         {
             return (events, letters, pieces);
         }
@@ -113,11 +113,11 @@ var bytes = 0L;
         using var rows = Store.Read();
         using var renderer = new EventRenderer(Name, Ids, rows, _services.Tables, memory);
         var isFull = false;
-        foreach (var pending in dying.TakeWhile(_ => renderer is { Bytes: < BatchBytes, Denied: 0 }))
+        foreach (var pending in candidates.TakeWhile(_ => renderer is { Bytes: < BatchBytes, Denied: 0 }))
         {
             // An event that already has a letter needs no more space.
             var stored = DeadLetters.Find(rows, Name, pending.Place);
-            isFull = isFull || (stored is null && !Change(HasRoomForLetter));
+            isFull = isFull || (stored is null && !Change(CheckLetterLimit));
             if ((stored is null && isFull) || renderer.ChangeOf(pending) is not { } change)
             {
                 continue;
@@ -129,13 +129,13 @@ var bytes = 0L;
                 continue;
             }
 
-            var place = pending.Place;
+            var position = pending.Place;
 var facts = pending.Facts!;
 var why = pending.Why ?? "its attempts ran out";
             var now = _services.Time.GetUtcNow();
 var bytes = stored?.Bytes ?? change.Length;
-            letters.Add(new(place.Revision, place.Position, facts.Time, facts.Lane, bytes, now, pending.Attempts, why));
-            pieces.AddRange(stored is null ? DeadLetters.WriteChange(Name, place, change) : []);
+            letters.Add(new(position.Revision, position.Position, facts.Time, facts.Lane, bytes, now, pending.Attempts, why));
+            pieces.AddRange(stored is null ? DeadLetters.WriteChange(Name, position, change) : []);
             _ = events.Add(pending);
         }
 
@@ -145,7 +145,7 @@ var bytes = stored?.Bytes ?? change.Length;
     /// <summary>Counts a new letter, or pauses the subscription when its owner's quota is used up.</summary>
     private bool TryCountLetter(IRowReader rows, string table, int bytes)
     {
-        var tableQuota = _services.Tables.FindWhole(rows, table, rows.Position.Revision)?.Definition.MaxBytes;
+        var tableQuota = _services.Tables.FindWithQuota(rows, table, rows.Position.Revision)?.Definition.MaxBytes;
         if (_services.LetterQuota.TryAdd(_letters, table, tableQuota, bytes) is { } exceeded)
         {
             Change(ledger => PauseForLetters(ledger, exceeded));
@@ -157,23 +157,23 @@ var bytes = stored?.Bytes ?? change.Length;
     }
 
     /// <summary>Whether another dead letter is allowed. If not, it pauses the subscription.</summary>
-    private bool HasRoomForLetter(Ledger ledger)
+    private bool CheckLetterLimit(Ledger ledger)
     {
         // A replay must continue, even if new letters are written before old ones are removed.
         var factor = ledger.Window.Letters.Count > 0 ? 2 : 1;
-        var hasRoom = _letters.Count < factor * DeadLetters.Most && _letters.Bytes < factor * DeadLetters.MostBytes;
-        if (!hasRoom)
+        var fits = _letters.Count < factor * DeadLetters.MaxCount && _letters.Bytes < factor * DeadLetters.MaxBytes;
+        if (!fits)
         {
             ledger.PauseFor($"it has as many dead letters as it may: {ClearLetters}");
         }
 
-        return hasRoom;
+        return fits;
     }
 
     /// <summary>Pauses the subscription, unless a replay is running, which frees quota.</summary>
     private static void PauseForLetters(Ledger ledger, string reason)
     {
-        if (ledger.Window.Letters.Count == 0 && ledger.Revived.Count == 0)
+        if (ledger.Window.Letters.Count == 0 && ledger.RedeliveredLetters.Count == 0)
         {
             ledger.PauseFor($"{reason}: {ClearLetters}");
         }

@@ -10,17 +10,17 @@ namespace RaftCluster.Node.Features.Subscriptions;
 internal sealed partial class Subscription : IEventSink
 {
     /// <summary>How long a request waits for the reader to skip a backlog of irrelevant changes.</summary>
-    private static readonly TimeSpan _longestCatchUp = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _maxCatchUp = TimeSpan.FromSeconds(2);
 
     // A request waits for the revision _awaited, and the reader has done what it can up to _caughtUp.
     private long _awaited;
     private long _caughtUp = -1;
-    private bool _waitsForRoom;
+    private bool _waitsForCapacity;
     private bool _isLost;
 
-    bool IEventSink.IsFull => Look(static ledger => ledger.Window.IsFull);
+    bool IEventSink.IsFull => Inspect(static ledger => ledger.Window.IsFull);
 
-    EventPlace IEventSink.Wanted => Look(static ledger => ledger.Window.Wanted);
+    EventPlace IEventSink.NextNeeded => Inspect(static ledger => ledger.Window.NextNeeded);
 
     /// <summary>Waits until the events of all applied revisions are read, or the window is full.</summary>
     public async ValueTask CatchUpAsync(CancellationToken cancellation)
@@ -34,36 +34,36 @@ internal sealed partial class Subscription : IEventSink
         if (Volatile.Read(ref _caughtUp) < revision)
         {
             _needed.Raise();
-            using var limit = new TimeLimit(_longestCatchUp, _services.Time, cancellation);
+            using var limit = new TimeLimit(_maxCatchUp, _services.Time, cancellation);
             _ = await WaitUntilAsync(() => _caughtUp >= revision || _ledger.Window.IsFull || _isLost, limit.Token);
         }
     }
 
     /// <summary>Returns the subscription's status.</summary>
-    public SubscriptionStatus Survey()
+    public SubscriptionStatus GetStatus()
     {
         using var rows = Store.Read();
-        NoteLoss(rows);
-        PauseIfUnfit(rows);
+        CheckForLoss(rows);
+        PauseIfInvalid(rows);
         return Change(ledger => StatusOf(ledger, rows));
     }
 
-    void IEventSink.Add(EventPlace place, EventFacts facts)
+    void IEventSink.Add(EventPlace position, EventFacts facts)
     {
         lock (_gate)
         {
-            _ledger.Window.Add(place, facts);
+            _ledger.Window.Add(position, facts);
         }
     }
 
-    void IEventSink.ReadUpTo(EventPlace place) => Change(ledger => ledger.Window.ReadUpTo(place));
+    void IEventSink.ReadUpTo(EventPlace position) => Change(ledger => ledger.Window.ReadUpTo(position));
 
     /// <summary>Reads the ledger under the lock.</summary>
-    public T Look<T>(Func<Ledger, T> look)
+    public T Inspect<T>(Func<Ledger, T> read)
     {
         lock (_gate)
         {
-            return look(_ledger);
+            return read(_ledger);
         }
     }
 
@@ -73,13 +73,13 @@ internal sealed partial class Subscription : IEventSink
         using var refill = new LaneRefill(this, _services, _needed.Raise);
         while (true)
         {
-            Over.ThrowIfCancellationRequested();
+            Stopped.ThrowIfCancellationRequested();
             var needed = _needed.Next;
             var awaited = Volatile.Read(ref _awaited);
 
             // The parked lanes come first: their events are the oldest.
-            var hasMore = HasRoomToRead() && await refill.ReadAsync(reader.Next, Over);
-            hasMore |= HasRoomToRead() && await reader.ReadAsync(awaited, Over);
+            var hasMore = HasCapacityToRead() && await refill.ReadAsync(reader.Next, Stopped);
+            hasMore |= HasCapacityToRead() && await reader.ReadAsync(awaited, Stopped);
             if (hasMore)
             {
                 await Task.Yield();
@@ -88,7 +88,7 @@ internal sealed partial class Subscription : IEventSink
 
             using (var rows = Store.Read())
             {
-                NoteLoss(rows);
+                CheckForLoss(rows);
             }
 
             lock (_gate)
@@ -101,16 +101,16 @@ internal sealed partial class Subscription : IEventSink
                 _caughtUp = reader.Next - 1;
             }
 
-            await needed.WaitAsync(Over);
+            await needed.WaitAsync(Stopped);
         }
     }
 
-    private bool HasRoomToRead() => !Look(ledger => _waitsForRoom = ledger.Window.IsFull);
+    private bool HasCapacityToRead() => !Inspect(ledger => _waitsForCapacity = ledger.Window.IsFull);
 
     /// <summary>
     /// Checks whether the history that it needs was dropped. A compaction may have raced with it, or was forced.
     /// </summary>
-    private void NoteLoss(IRowReader rows)
+    private void CheckForLoss(IRowReader rows)
     {
         lock (_gate)
         {
@@ -147,7 +147,7 @@ var events = ledger.Window.Events;
             Held = behind > 0 ? new HistoryHeld(next - 1, seconds, Definition.Hold.TotalSeconds) : null,
             FailingSeconds = ledger.FailingSince > 0 && events.Any() ? SecondsOf(failing) : null,
             LastFailure = ledger.LastFailure,
-            Attempts = new AttemptCounts(ledger.Delivered, ledger.Failed, ledger.Buried),
+            Attempts = new AttemptCounts(ledger.Delivered, ledger.Failed, ledger.DeadLettered),
         };
         if (next == SubscriptionProgress.Unknown.Next)
         {

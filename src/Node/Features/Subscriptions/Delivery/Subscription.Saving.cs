@@ -8,26 +8,26 @@ namespace RaftCluster.Node.Features.Subscriptions;
 internal sealed partial class Subscription
 {
     /// <summary>The maximum number of dead letters that one transaction writes, and that it removes.</summary>
-    private const int LettersAtOnce = 200;
+    private const int MaxLettersPerTransaction = 200;
 
     private static readonly TimeSpan _proposalTimeout = TimeSpan.FromSeconds(5);
 
     private readonly SemaphoreSlim _saving = new(1, 1);
     private readonly Signal _ticked = new();
 
-    private (EventPlace Reached, long Next) _savedReach;
+    private (EventPlace Reached, long Next) _savedPosition;
     private long _savedVersion;
-    private bool _savesReach;
-    private string? _toldReason;
-    private bool _hasToldOfForgetting;
+    private bool _savesPosition;
+    private string? _loggedReason;
+    private bool _hasLoggedForgetting;
 
     /// <summary>Triggers the periodic work: handling timeouts, and saving what has changed.</summary>
-    /// <param name="savesReach">Whether to save even if the only progress is skipped, irrelevant changes.</param>
-    public void Tick(bool savesReach)
+    /// <param name="savesPosition">Whether to save even if the only progress is skipped, irrelevant changes.</param>
+    public void Tick(bool savesPosition)
     {
-        if (savesReach)
+        if (savesPosition)
         {
-            Volatile.Write(ref _savesReach, true);
+            Volatile.Write(ref _savesPosition, true);
             _needed.Raise();
         }
 
@@ -36,19 +36,19 @@ internal sealed partial class Subscription
 
     /// <summary>Saves all that has changed so far. Callers that come together share a transaction.</summary>
     /// <param name="cancellation">Cancelled when the caller waits no longer.</param>
-    /// <param name="savesReach">As for <see cref="Tick"/>.</param>
+    /// <param name="savesPosition">As for <see cref="Tick"/>.</param>
     /// <returns>False when it may not have been saved.</returns>
-    public ValueTask<bool> SaveAsync(CancellationToken cancellation, bool savesReach = false)
+    public ValueTask<bool> SaveAsync(CancellationToken cancellation, bool savesPosition = false)
     {
-        var version = Look(static ledger => ledger.Version);
-        return InTurnAsync(
-            async () => (_savedVersion >= version && !savesReach) || await SaveChangesAsync(cancellation),
+        var version = Inspect(static ledger => ledger.Version);
+        return UnderSaveLockAsync(
+            async () => (_savedVersion >= version && !savesPosition) || await SaveChangesAsync(cancellation),
             cancellation);
     }
 
     /// <summary>Removes all dead letters.</summary>
     /// <returns>False when they may not have been removed.</returns>
-    public ValueTask<bool> DiscardLettersAsync(CancellationToken cancellation) => InTurnAsync(
+    public ValueTask<bool> DiscardLettersAsync(CancellationToken cancellation) => UnderSaveLockAsync(
         async () =>
         {
             Change(static ledger => ledger.ForgetLetters());
@@ -58,7 +58,7 @@ internal sealed partial class Subscription
         },
         cancellation);
 
-    private async ValueTask<bool> InTurnAsync(Func<ValueTask<bool>> save, CancellationToken cancellation)
+    private async ValueTask<bool> UnderSaveLockAsync(Func<ValueTask<bool>> save, CancellationToken cancellation)
     {
         try
         {
@@ -71,7 +71,7 @@ internal sealed partial class Subscription
 
         try
         {
-            return !Over.IsCancellationRequested && await save();
+            return !Stopped.IsCancellationRequested && await save();
         }
         finally
         {
@@ -79,31 +79,31 @@ internal sealed partial class Subscription
         }
     }
 
-    private async Task SaveOftenAsync()
+    private async Task SavePeriodicallyAsync()
     {
         while (true)
         {
-            await _ticked.Next.WaitAsync(Over);
-            var savesReach = Interlocked.Exchange(ref _savesReach, false);
-            if (savesReach)
+            await _ticked.Next.WaitAsync(Stopped);
+            var savesPosition = Interlocked.Exchange(ref _savesPosition, false);
+            if (savesPosition)
             {
-                TellIfStopped();
-                TellIfForgotten();
+                LogIfStopped();
+                LogIfForgotten();
                 Change(IsolateFailingKeys);
             }
 
-            var hasLetters = Change(static ledger => ledger.Revived.Count > 0 || ledger.Dying.Any());
-            _ = await SaveAsync(Over, savesReach || hasLetters);
+            var hasLetters = Change(static ledger => ledger.RedeliveredLetters.Count > 0 || ledger.PendingDeadLetters.Any());
+            _ = await SaveAsync(Stopped, savesPosition || hasLetters);
         }
     }
 
     /// <summary>Keeps failing keys from using up the history or the window of all other keys.</summary>
     private void IsolateFailingKeys(Ledger ledger)
     {
-        if (_services.KeptHistory is { } kept)
+        if (_services.HistoryRetention is { } retention)
         {
             // The margin covers a running attempt, and writing the letters.
-            var age = kept > Definition.Hold ? kept : Definition.Hold;
+            var age = retention > Definition.Hold ? retention : Definition.Hold;
             var margin = TimeSpan.FromTicks(Math.Min(age.Ticks / 10, TimeSpan.TicksPerHour));
             ledger.Expire((_services.Consensus.Clock.GetUtcNow() - age + margin).ToUnixTimeMilliseconds() * 1000);
         }
@@ -114,25 +114,25 @@ internal sealed partial class Subscription
         }
     }
 
-    private void TellIfStopped()
+    private void LogIfStopped()
     {
         using var rows = Store.Read();
-        PauseIfUnfit(rows);
-        var (isLost, pause) = Look(ledger => (_isLost, ledger.Pause));
+        PauseIfInvalid(rows);
+        var (isLost, pause) = Inspect(ledger => (_isLost, ledger.Pause));
         var reason = isLost ? "history was dropped before it was delivered" : pause;
-        if (reason is not null && reason != _toldReason)
+        if (reason is not null && reason != _loggedReason)
         {
             LogStopped(_services.Log, Name, isLost ? "lost" : "paused", reason);
         }
 
-        _toldReason = reason;
+        _loggedReason = reason;
     }
 
-    private void TellIfForgotten()
+    private void LogIfForgotten()
     {
-        if (!_hasToldOfForgetting && Look(static ledger => ledger.Window.HasForgotten))
+        if (!_hasLoggedForgetting && Inspect(static ledger => ledger.Window.HasForgotten))
         {
-            _hasToldOfForgetting = true;
+            _hasLoggedForgetting = true;
             LogForgotten(_services.Log, Name);
         }
     }
@@ -159,17 +159,17 @@ internal sealed partial class Subscription
                 pieces.RemoveRange(0, part.Count);
             }
 
-            var (version, progress, revived) = Look(
-                ledger => (ledger.Version, ledger.ToProgress(dying), ledger.Revived.Take(LettersAtOnce).ToList()));
+            var (version, progress, revived) = Inspect(
+                ledger => (ledger.Version, ledger.ToProgress(dying), ledger.RedeliveredLetters.Take(MaxLettersPerTransaction).ToList()));
             var revivedLetters = FindLetters(revived);
             _mustRecount |= revived.Count > 0;
             List<Operation> rows =
             [
-                .. revived.SelectMany(place => DeadLetters.Remove(Name, place)),
+                .. revived.SelectMany(position => DeadLetters.Remove(Name, position)),
                 .. pieces,
                 .. letters.Select(letter => DeadLetters.Write(Name, letter)),
             ];
-            if (rows.Count == 0 && version == _savedVersion && (progress.Reached, progress.Next) == _savedReach)
+            if (rows.Count == 0 && version == _savedVersion && (progress.Reached, progress.Next) == _savedPosition)
             {
                 return true;
             }
@@ -180,7 +180,7 @@ internal sealed partial class Subscription
             }
 
             _savedVersion = version;
-            _savedReach = (progress.Reached, progress.Next);
+            _savedPosition = (progress.Reached, progress.Next);
             if (rows.Count == 0)
             {
                 return true;
@@ -191,11 +191,11 @@ internal sealed partial class Subscription
             Change(ledger =>
             {
                 _storedLetters = (_letters.Count, _letters.Bytes);
-                ledger.Revived.ExceptWith(revived);
-                ledger.Bury(dying);
+                ledger.RedeliveredLetters.ExceptWith(revived);
+                ledger.OnDeadLettersWritten(dying);
                 if (letters.Count > 0)
                 {
-                    _ = HasRoomForLetter(ledger);
+                    _ = CheckLetterLimit(ledger);
                 }
             });
         }
@@ -208,7 +208,7 @@ internal sealed partial class Subscription
         var part = progress is null ? ProgressPart.None : ProgressPart.Position;
         var save = new Operation.SaveProgress(Name, part, progress?.ToArray(), _term, Revision);
         using var timeout = new TimeLimit(_proposalTimeout, _services.Time, cancellation);
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, Over);
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, Stopped);
         var transaction = EntryCodec.EncodeTransaction(Transaction.Of([save, .. rows]));
         var proposal = await _services.Consensus.ProposeAsync(transaction, Durability.Quorum, limit.Token);
         if (proposal is Proposal.Done { Outcome: Outcome.Failed { Kind: FailureKind.TableChanged } })

@@ -23,7 +23,7 @@ internal sealed record SubscriptionServices(
     /// <summary>
     /// The minimum time for which history is retained, with or without a hold; null when only a request drops it.
     /// </summary>
-    public TimeSpan? KeptHistory { get; init; }
+    public TimeSpan? HistoryRetention { get; init; }
 
     public LetterQuota LetterQuota { get; } = new();
 }
@@ -41,7 +41,7 @@ internal sealed partial class Subscription : IDeliveries
     public const int BatchBytes = 4 << 20;
 
     /// <summary>With this many bytes of events in open requests, a push starts no further one.</summary>
-    private const int MostPushedBytes = 4 * BatchBytes;
+    private const int MaxPushedBytes = 4 * BatchBytes;
 
     private const string Restored =
         "the cluster was restored or recovered, so finished events may come again under new ids";
@@ -51,7 +51,7 @@ internal sealed partial class Subscription : IDeliveries
     private readonly SubscriptionProgress _start;
     private readonly PushSecrets? _secrets;
     private readonly long _term;
-    private readonly CancellationTokenSource _over = new();
+    private readonly CancellationTokenSource _stopped = new();
     private readonly Lock _gate = new();
     private readonly Ledger _ledger;
     private readonly WindowBudget _windowBudget;
@@ -76,7 +76,7 @@ _row = row;
 _secrets = PushSecrets.Read(rows, row.Name);
         Owner = SubscriptionOwner.Read(rows, Name);
         var history = services.Consensus.HistoryId;
-        Ids = Owner.HasOwnIds ? EventIds.Own(history, Name) : EventIds.Shared(history);
+        Ids = Owner.HasOwnIds ? EventIds.Unique(history, Name) : EventIds.Shared(history);
         _start = row.ReadProgress(rows);
         if (_start.Cluster != services.Cluster)
         {
@@ -89,7 +89,7 @@ _secrets = PushSecrets.Read(rows, row.Name);
             };
         }
 
-        _savedReach = (_start.Reached, _start.Next);
+        _savedPosition = (_start.Reached, _start.Next);
         _letters = new LetterTally(Owner.HasQuota ? Owner.Token : null, Definition.Table);
         _windowBudget = new WindowBudget(services.Budgets.SubscriptionWindows);
 
@@ -97,11 +97,11 @@ _secrets = PushSecrets.Read(rows, row.Name);
         _ledger = new Ledger(row.Definition, _start, services.Consensus.Clock, _windowBudget);
 
         // The reader needs only the position to start at. The saved events would stay in memory outside the budget.
-        _start = _start with { Reached = _ledger.Window.Wanted, Open = [], Parked = [] };
+        _start = _start with { Reached = _ledger.Window.NextNeeded, Open = [], Parked = [] };
         LoadLetters(rows);
         services.LetterQuota.Track(Name, _letters);
         _ledger.Window.Letters.Where(static letter => letter.Facts is null).ToList().ForEach(_ledger.Window.Finish);
-        PauseIfUnfit(rows);
+        PauseIfInvalid(rows);
     }
 
     public string Name => _row.Name;
@@ -120,29 +120,29 @@ _secrets = PushSecrets.Read(rows, row.Name);
     /// <summary>
     /// Cancelled when this node no longer serves this instance. A caller must then look the subscription up again.
     /// </summary>
-    public CancellationToken Over => _over.Token;
+    public CancellationToken Stopped => _stopped.Token;
 
-    public bool IsPaused => Look(static ledger => ledger.Pause is not null);
+    public bool IsPaused => Inspect(static ledger => ledger.Pause is not null);
 
     /// <summary>Whether history was dropped that it had yet to deliver, as far as it has noticed.</summary>
-    public bool IsLost => Look(_ => _isLost);
+    public bool IsLost => Inspect(_ => _isLost);
 
     private IStateMachine Store => _services.Hub.Store;
 
-    private bool HasRoomToPush => Volatile.Read(ref _pushedBytes) < MostPushedBytes;
+    private bool HasCapacityToPush => Volatile.Read(ref _pushedBytes) < MaxPushedBytes;
 
     /// <summary>Reads its events and has them pushed, until <see cref="End"/>.</summary>
     public Task RunAsync(IPusher? pusher) => Task.WhenAll(
         GuardAsync(ReadAsync),
-        GuardAsync(SaveOftenAsync),
+        GuardAsync(SavePeriodicallyAsync),
         pusher is not null && Definition.Push is not null && _secrets is not null
-            ? GuardAsync(() => pusher.PushAsync(this, Over))
+            ? GuardAsync(() => pusher.PushAsync(this, Stopped))
             : Task.CompletedTask);
 
     /// <summary>Stops serving the subscription. No waiter's continuation runs inside this call.</summary>
     public void End()
     {
-        _ = _over.CancelAsync();
+        _ = _stopped.CancelAsync();
         lock (_gate)
         {
             _windowBudget.Dispose();
@@ -162,9 +162,9 @@ _secrets = PushSecrets.Read(rows, row.Name);
     /// <summary>
     /// Claims the ready events for which there is memory; null for none. A worker's claim is valid once it is saved.
     /// </summary>
-    public Delivery? Claim(int most)
+    public Delivery? Claim(int maxCount)
     {
-        var (claim, events) = Change(ledger => _isLost ? (0, []) : ledger.Claim(most));
+        var (claim, events) = Change(ledger => _isLost ? (0, []) : ledger.Claim(maxCount));
         if (events.Count == 0)
         {
             return null;
@@ -194,7 +194,7 @@ _secrets = PushSecrets.Read(rows, row.Name);
         if (rendered.Count < events.Count)
         {
             Change(ledger => ledger.Release(claim, from: rendered.Count));
-            NoteLoss(rows);
+            CheckForLoss(rows);
         }
 
         if (rendered.Count == 0)
@@ -218,7 +218,7 @@ _secrets = PushSecrets.Read(rows, row.Name);
                 _offered.Raise();
             }
 
-            if ((_waitsForRoom || _ledger.Window.MayNeedRefill) && !_ledger.Window.IsFull)
+            if ((_waitsForCapacity || _ledger.Window.MayNeedRefill) && !_ledger.Window.IsFull)
             {
                 _needed.Raise();
             }
@@ -235,7 +235,7 @@ _secrets = PushSecrets.Read(rows, row.Name);
     });
 
     /// <summary>Why it can't deliver as it is defined; null when it can.</summary>
-    public string? FindFault(IRowReader rows)
+    public string? FindDefinitionError(IRowReader rows)
     {
         if (Definition.Push is not null && _secrets is null)
         {
@@ -254,13 +254,13 @@ _secrets = PushSecrets.Read(rows, row.Name);
         }
 
         return Definition.CheckColumns(table.Definition) is { } unfit
-            ? $"{name} has changed, and {unfit.Place} {unfit.Detail}: change the subscription, and resume it"
+            ? $"{name} has changed, and {unfit.Path} {unfit.Detail}: change the subscription, and resume it"
             : null;
     }
 
     /// <inheritdoc/>
     public ValueTask<bool> WaitForNextAsync(CancellationToken cancellation) =>
-        WaitToClaimAsync(() => _ledger.HasReady && !_isLost && HasRoomToPush, cancellation);
+        WaitToClaimAsync(() => _ledger.HasReady && !_isLost && HasCapacityToPush, cancellation);
 
     /// <inheritdoc/>
     public void Report(Delivery delivery, DeliveryOutcome outcome)
@@ -274,7 +274,7 @@ _secrets = PushSecrets.Read(rows, row.Name);
     {
         lock (_claiming)
         {
-            if (!HasRoomToPush || Claim(Definition.Push!.Most) is not { } delivery)
+            if (!HasCapacityToPush || Claim(Definition.Push!.Max) is not { } delivery)
             {
                 return null;
             }
@@ -289,7 +289,7 @@ _secrets = PushSecrets.Read(rows, row.Name);
         if (Volatile.Read(ref _deniedBytes) is > 0 and var bytes)
         {
             // Wait in the pool's queue. The claim that follows reserves the memory that is released here.
-            using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellation, Over);
+            using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellation, Stopped);
             using var memory = _services.Budgets.SubscriptionEvents.Open(BudgetOwner);
             await memory.ResizeAsync(bytes, either.Token).AsTask()
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -299,16 +299,16 @@ _secrets = PushSecrets.Read(rows, row.Name);
     }
 
     /// <returns>False when the wait was cancelled, or the subscription is no longer served.</returns>
-    private async ValueTask<bool> WaitUntilAsync(Func<bool> isSo, CancellationToken cancellation)
+    private async ValueTask<bool> WaitUntilAsync(Func<bool> condition, CancellationToken cancellation)
     {
         while (!cancellation.IsCancellationRequested)
         {
             Task offered;
             lock (_gate)
             {
-                if (Over.IsCancellationRequested || isSo())
+                if (Stopped.IsCancellationRequested || condition())
                 {
-                    return !Over.IsCancellationRequested;
+                    return !Stopped.IsCancellationRequested;
                 }
 
                 offered = _offered.Next;
@@ -320,23 +320,23 @@ _secrets = PushSecrets.Read(rows, row.Name);
         return false;
     }
 
-    private void PauseIfUnfit(IRowReader rows)
+    private void PauseIfInvalid(IRowReader rows)
     {
-        if (FindFault(rows) is { } fault)
+        if (FindDefinitionError(rows) is { } error)
         {
-            Change(ledger => ledger.PauseFor(fault));
+            Change(ledger => ledger.PauseFor(error));
         }
     }
 
     private async Task GuardAsync(Func<Task> work)
     {
         var isDone = false;
-        await BackgroundTasks.RunAsync($"subscription {Name}", OnFailure.Log, RunAsync, Over);
-        if (!isDone && !Over.IsCancellationRequested)
+        await BackgroundTasks.RunAsync($"subscription {Name}", OnFailure.Log, RunAsync, Stopped);
+        if (!isDone && !Stopped.IsCancellationRequested)
         {
             // End this instance, so that it is loaded again. No stored row may end the node, or stop the deliveries for
             // lack of memory.
-            await Task.Delay(TimeSpan.FromSeconds(1), Over).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(TimeSpan.FromSeconds(1), Stopped).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             End();
         }
 
@@ -345,7 +345,7 @@ _secrets = PushSecrets.Read(rows, row.Name);
             _offered.Raise();
         }
 
-        async Task RunAsync(CancellationToken over)
+        async Task RunAsync(CancellationToken stopped)
         {
             try
             {

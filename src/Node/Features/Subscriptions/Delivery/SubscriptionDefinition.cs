@@ -22,9 +22,9 @@ internal enum EventFormat
 /// <param name="HeaderNames">The user's own headers. Their values are in <see cref="PushSecrets"/>.</param>
 /// <param name="Timeout">How long a request may take.</param>
 /// <param name="Concurrency">The maximum number of concurrent requests.</param>
-/// <param name="Most">The maximum number of events in a request.</param>
+/// <param name="Max">The maximum number of events in a request.</param>
 internal sealed record PushTarget(
-    Uri Url, ImmutableArray<string> HeaderNames, TimeSpan Timeout, int Concurrency, int Most);
+    Uri Url, ImmutableArray<string> HeaderNames, TimeSpan Timeout, int Concurrency, int Max);
 
 /// <summary>What a subscription delivers, and how: its row in <see cref="SystemTables.Subscriptions"/>.</summary>
 internal sealed record SubscriptionDefinition
@@ -90,15 +90,15 @@ internal sealed record SubscriptionDefinition
     {
         if (RowFilter.Bind(Where.Select(Core.Tables.Where.Parse)!, table, out _) is { } unfit)
         {
-            return new Fault("where", $"names {unfit.Place}, which {unfit.Detail}");
+            return new Fault("where", $"names {unfit.Path}, which {unfit.Detail}");
         }
 
         var named = Changed.Select(static column => (Member: "changed", Column: (string?)column));
         foreach (var (member, column) in named.Append(("by", By)))
         {
-            if (column is not null && !table.IsFree && table.PlaceOf(column) < 0)
+            if (column is not null && !table.IsFree && table.IndexOf(column) < 0)
             {
-                return new Fault(member, $"names {column}, which {table.Unknown(column).Detail}");
+                return new Fault(member, $"names {column}, which {table.UnknownColumn(column).Detail}");
             }
         }
 
@@ -161,7 +161,7 @@ internal sealed record SubscriptionDefinition
                 Push.HeaderNames.ToDictionary(static name => name, static string? (_) => null),
                 Duration.Format(Push.Timeout),
                 Push.Concurrency,
-                Push.Most));
+                Push.Max));
         return JsonText.Write(
             json => JsonSerializer.Serialize(json, stored, SubscriptionJson.Default.StoredSubscription));
     }

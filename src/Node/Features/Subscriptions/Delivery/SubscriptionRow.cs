@@ -46,12 +46,12 @@ internal sealed record SubscriptionRow(string Name, Row Row)
         }
 
         var filter = new ChangeFilter(Definition.Table, Definition.PrefixBytes(), Definition.On.AsSpan());
-        using var walk = rows.Changes(new ChangePlace(progress.Next));
-        while (walk.NextTransaction())
+        using var iterator = rows.Changes(new ChangePlace(progress.Next));
+        while (iterator.NextTransaction())
         {
-            while (walk.NextChange())
+            while (iterator.NextChange())
             {
-                if (walk.Table[0] != '$' && filter.Wants(walk.Kind, walk.Table, walk.Key))
+                if (iterator.Table[0] != '$' && filter.Wants(iterator.Kind, iterator.Table, iterator.Key))
                 {
                     return true;
                 }

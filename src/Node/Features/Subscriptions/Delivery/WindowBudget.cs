@@ -23,7 +23,7 @@ internal sealed class WindowBudget(MemoryBudget pool) : IDisposable
     /// The size that every window may reach: one step less than its share, because its last event may start another
     /// step.
     /// </summary>
-    private long SmallWindow => Math.Max(Step, (Total / 4 / SubscriptionKeeper.Most) - Step);
+    private long SmallWindow => Math.Max(Step, (Total / 4 / SubscriptionManager.MaxSubscriptions) - Step);
 
     /// <summary>Sets the reservation to the window's size.</summary>
     public void Resize(long bytes) => _reserved.Resize(_isDisposed ? 0 : (bytes + Step - 1) / Step * Step);

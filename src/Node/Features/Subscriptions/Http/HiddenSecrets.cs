@@ -10,7 +10,7 @@ internal static class HiddenSecrets
 {
     private const string Hidden = "(hidden)";
 
-    private static readonly HashSet<string> _shown =
+    private static readonly HashSet<string> _safeMembers =
     [
         "table", "prefix", "on", "where", "changed", "order", "by", "origin", "from", "hold", "claimFor", "retries",
         "onFailure", "format", "dead", "timeout", "concurrency", "most", "owner",
@@ -33,7 +33,7 @@ internal static class HiddenSecrets
             {
                 Write(json, member.Value);
             }
-            else if (_shown.Contains(member.Name) || (member.Name == "url" && IsPlainAddress(member.Value)))
+            else if (_safeMembers.Contains(member.Name) || (member.Name == "url" && IsPlainAddress(member.Value)))
             {
                 member.Value.WriteTo(json);
             }

@@ -15,17 +15,17 @@ namespace RaftCluster.Node.Features.Subscriptions;
 internal static class SubscriptionCalls
 {
     /// <summary>The default number of events in a claim, and of dead letters on a page.</summary>
-    public const int UsualCount = 100;
+    public const int DefaultCount = 100;
 
-    private const int LongestDefinition = 64 << 10;
-    private const int LongestSettlement = 1 << 20;
+    private const int MaxDefinitionLength = 64 << 10;
+    private const int MaxSettlementLength = 1 << 20;
 
     private delegate ValueTask JsonHandler(string name, JsonElement json, byte[] body);
 
     public static ValueTask ListAsync(Call call) =>
-        call.Query.RefuseRest() is { } problem ? call.RefuseAsync(problem) : SubscriptionRequests.ListAsync(call);
+        call.Query.RejectUnknown() is { } problem ? call.RejectAsync(problem) : SubscriptionRequests.ListAsync(call);
 
-    public static ValueTask ShowAsync(Call call) => WithName(call, SubscriptionRequests.ShowAsync);
+    public static ValueTask GetAsync(Call call) => WithName(call, SubscriptionRequests.GetAsync);
 
     public static ValueTask PauseAsync(Call call) => WithName(call, SubscriptionRequests.PauseAsync);
 
@@ -36,35 +36,35 @@ internal static class SubscriptionCalls
     public static ValueTask DeleteAsync(Call call) =>
         WithName(call, static (request, name) => WritePath.RunAsync(request, new SubscriptionRemoval(name), default));
 
-    public static ValueTask PutAsync(Call call) => WithJsonAsync(call, LongestDefinition, (name, json, body) =>
+    public static ValueTask PutAsync(Call call) => WithJsonAsync(call, MaxDefinitionLength, (name, json, body) =>
         SubscriptionInput.Read(json, out var input) is { } fault
-            ? call.RefuseAsync(Refusals.OfInput(fault))
+            ? call.RejectAsync(Rejections.OfInput(fault))
             : WritePath.RunAsync(call, new SubscriptionPut(name, input), body));
 
     public static ValueTask SettleAsync(Call call) =>
         WithJsonAsync(
-            call, LongestSettlement, (name, json, body) => WorkerRequests.SettleAsync(call, name, json, body));
+            call, MaxSettlementLength, (name, json, body) => WorkerRequests.SettleAsync(call, name, json, body));
 
     public static ValueTask ExtendAsync(Call call) =>
         WithJsonAsync(
-            call, LongestDefinition, (name, json, body) => WorkerRequests.ExtendAsync(call, name, json, body));
+            call, MaxDefinitionLength, (name, json, body) => WorkerRequests.ExtendAsync(call, name, json, body));
 
-    public static ValueTask ReplayAsync(Call call) => WithJsonAsync(call, LongestDefinition, (name, json, body) =>
+    public static ValueTask ReplayAsync(Call call) => WithJsonAsync(call, MaxDefinitionLength, (name, json, body) =>
     {
         var reader = new ObjectReader(json);
-        var isStated = reader.Has("from");
-var isDead = reader.Switch("dead");
+        var hasFrom = reader.Has("from");
+var isDead = reader.Flag("dead");
         var word = reader.Kind("from") == JsonValueKind.String ? reader.Text("from") : null;
-        var from = reader.Whole("from", 0, Operation.Compact.HighestRaise);
+        var from = reader.Integer("from", 0, Operation.Compact.HighestRaise);
         reader.End();
-        if (isStated == isDead || word is not (null or "now"))
+        if (hasFrom == isDead || word is not (null or "now"))
         {
             reader.Fail("from", "is a revision, 0 for all rows, or \"now\"; or state \"dead\":true instead");
         }
 
         if (reader.Fault is { } fault)
         {
-            return call.RefuseAsync(Refusals.OfInput(fault));
+            return call.RejectAsync(Rejections.OfInput(fault));
         }
 
         return isDead
@@ -81,13 +81,13 @@ var isDead = reader.Switch("dead");
                 call, static (request, name) => WritePath.RunAsync(request, new SecretChange(name, null), default));
         }
 
-        return WithJsonAsync(call, LongestDefinition, (name, json, body) =>
+        return WithJsonAsync(call, MaxDefinitionLength, (name, json, body) =>
         {
             var reader = new ObjectReader(json);
             var key = PushInput.ReadKey(reader);
             reader.End();
             return reader.Fault is { } fault
-                ? call.RefuseAsync(Refusals.OfInput(fault))
+                ? call.RejectAsync(Rejections.OfInput(fault))
                 : WritePath.RunAsync(call, new SecretChange(name, key), body);
         });
     }
@@ -96,15 +96,15 @@ var isDead = reader.Switch("dead");
     {
         var options = call.Options;
 var worker = call.Query.Take("worker");
-        var problem = ReadCount("most", call.Query.Take("most"), WorkerRequests.MostEvents, out var most);
+        var problem = ReadCount("most", call.Query.Take("most"), WorkerRequests.MaxEvents, out var max);
         if (worker?.Length > FieldLimits.MaximumOwnerLength)
         {
             problem ??= Problem.Malformed("worker", $"worker has at most {FieldLimits.MaximumOwnerLength} characters");
         }
 
-        if ((problem ?? call.Query.RefuseRest("worker", "most")) is { } wrong)
+        if ((problem ?? call.Query.RejectUnknown("worker", "most")) is { } error)
         {
-            return call.RefuseAsync(wrong);
+            return call.RejectAsync(error);
         }
 
         var wait = options.WaitParameter ?? TimeSpan.Zero;
@@ -112,25 +112,25 @@ var worker = call.Query.Take("worker");
         {
             // The wait is for events. Saving the claim gets its own time in addition.
             var both = wait + call.Api.Options.Wait;
-            options.Wait = both < RequestOptions.LongestWait ? both : RequestOptions.LongestWait;
+            options.Wait = both < RequestOptions.MaxWait ? both : RequestOptions.MaxWait;
         }
 
         return WithName(
-            call, (request, name) => WorkerRequests.TakeAsync(request, name, most, wait, () => Recheck(call)));
+            call, (request, name) => WorkerRequests.TakeAsync(request, name, max, wait, () => Recheck(call)));
     }
 
     public static ValueTask ListLettersAsync(Call call)
     {
         var after = call.Query.Take("after");
-        var problem = ReadCount("limit", call.Query.Take("limit"), SubscriptionRequests.MostLetters, out var most);
-        if (after is not null && EventIds.Parse(after, out _) is { } wrong)
+        var problem = ReadCount("limit", call.Query.Take("limit"), SubscriptionRequests.MaxLetters, out var max);
+        if (after is not null && EventIds.Parse(after, out _) is { } error)
         {
-            problem ??= Problem.Malformed("after", $"after {wrong}");
+            problem ??= Problem.Malformed("after", $"after {error}");
         }
 
         return problem is not null
-            ? call.RefuseAsync(problem)
-            : WithName(call, (request, name) => SubscriptionRequests.ListLettersAsync(request, name, after, most));
+            ? call.RejectAsync(problem)
+            : WithName(call, (request, name) => SubscriptionRequests.ListLettersAsync(request, name, after, max));
     }
 
     private static Problem? Recheck(Call call)
@@ -145,24 +145,24 @@ var worker = call.Query.Take("worker");
         return caller is null ? new Problem(ProblemCode.Unauthenticated, "the token was revoked meanwhile") : null;
     }
 
-    private static Problem? ReadCount(string name, string? text, int most, out int count)
+    private static Problem? ReadCount(string name, string? text, int max, out int count)
     {
-        var read = text is not null ? Numbers.Read(text, 1, most) : UsualCount;
+        var read = text is not null ? Numbers.Read(text, 1, max) : DefaultCount;
         count = (int)(read ?? 0);
-        return read is null ? Problem.Malformed(name, $"{name} is a whole number from 1 to {most}") : null;
+        return read is null ? Problem.Malformed(name, $"{name} is a whole number from 1 to {max}") : null;
     }
 
-    private static ValueTask WithName(Call call, Func<RequestContext, string, ValueTask> answer) =>
-        Check(call, out var name) is { } problem ? call.RefuseAsync(problem) : answer(call, name);
+    private static ValueTask WithName(Call call, Func<RequestContext, string, ValueTask> handler) =>
+        Check(call, out var name) is { } problem ? call.RejectAsync(problem) : handler(call, name);
 
-    private static async ValueTask WithJsonAsync(Call call, int longest, JsonHandler answer)
+    private static async ValueTask WithJsonAsync(Call call, int maxLength, JsonHandler handler)
     {
-        var (problem, request) = Check(call, out var name) is { } wrong
-            ? (wrong, null)
-            : await JsonRequest.ReadAsync(call, longest, JsonRequest.Types);
+        var (problem, request) = Check(call, out var name) is { } error
+            ? (error, null)
+            : await JsonRequest.ReadAsync(call, maxLength, JsonRequest.Types);
         using (request)
         {
-            await (problem is not null ? call.RefuseAsync(problem) : answer(name, request!.Json, request.Body));
+            await (problem is not null ? call.RejectAsync(problem) : handler(name, request!.Json, request.Body));
         }
     }
 
@@ -177,7 +177,7 @@ var worker = call.Query.Take("worker");
                 "name", $"name is no name of a subscription: {NodeName.Form}, with a letter or a digit first");
         }
 
-        return call.Query.RefuseRest() ?? call.Options switch
+        return call.Query.RejectUnknown() ?? call.Options switch
         {
             { Condition: { } header } when call.IsWrite =>
                 Problem.Malformed(header, $"{header} is about a row; a subscription has no entity tag"),

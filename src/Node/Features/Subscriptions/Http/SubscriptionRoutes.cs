@@ -22,7 +22,7 @@ internal static class SubscriptionRoutes
         Of(Root, Get(SubscriptionCalls.ListAsync, SubscriptionSpec.List)),
         Of(
             One,
-            Get(SubscriptionCalls.ShowAsync, SubscriptionSpec.Get),
+            Get(SubscriptionCalls.GetAsync, SubscriptionSpec.Get),
             Put(Audited.As("subscription.define", SubscriptionCalls.PutAsync, HiddenSecrets.Write),
                 SubscriptionSpec.Put),
             Delete(Audited.As("subscription.delete", SubscriptionCalls.DeleteAsync), SubscriptionSpec.Delete)),
@@ -56,10 +56,10 @@ internal static class SubscriptionRoutes
         }
 
         var end = path.IndexOf('/', Root.Length + 1);
-        var wanted = end < 0 ? One : One + path[end..];
-        return Array.Find(All, route => route.Path == wanted);
+        var template = end < 0 ? One : One + path[end..];
+        return Array.Find(All, route => route.Path == template);
     }
 
     private static Route Of(string path, params RouteVerb[] verbs) =>
-        new(path, verbs) { ToRead = Right.Read, ToWrite = Right.Read, Limit = EarlyRefusal.OfNone };
+        new(path, verbs) { RightToRead = Right.Read, RightToWrite = Right.Read, CheckScope = EarlyRejection.NoCheck };
 }

@@ -25,11 +25,11 @@ internal static class SubscriptionSpec
         Required("url", Url, "The receiver. The leader's --webhook-allow must allow it."),
         Optional(
             "headers",
-            MapOf(Text.OrNull()).AtMost(PushInput.MostHeaders),
+            MapOf(Text.OrNull()).AtMost(PushInput.MaxHeaders),
             "Headers of each request. Answers show null for each value, and null keeps the stored value."),
         Optional("timeout", Period.Default("15s"), "How long a request may take."),
-        Optional("concurrency", Int.Between(1, PushInput.MostConcurrency).Default(16), "The most requests at once."),
-        Optional("most", Int.Between(1, PushInput.MostEvents).Default(1), "The most events in a request."),
+        Optional("concurrency", Int.Between(1, PushInput.MaxConcurrency).Default(16), "The most requests at once."),
+        Optional("most", Int.Between(1, PushInput.MaxEvents).Default(1), "The most events in a request."),
     ];
 
     private static readonly Field[] _options =
@@ -45,13 +45,13 @@ internal static class SubscriptionSpec
         Optional("origin", Words("own", "any").Default("own"), "Of shared tables: the site where a change began."),
         Optional("hold", Period.Default("96h"), "For how long it keeps history from being dropped."),
         Optional("claimFor", Period.Default("30s"), "How long a worker's claim lasts."),
-        Optional("retries", ArrayOf(Period).AtMost(SubscriptionInput.MostRetries), "The pauses between attempts."),
+        Optional("retries", ArrayOf(Period).AtMost(SubscriptionInput.MaxRetries), "The pauses between attempts."),
         Optional("onFailure", Words("dead", "stop").Default("dead"),
             "After the last attempt: a dead letter, or the key waits."),
         Optional("format", Words(SubscriptionDefinition.Formats).Default("json"), "How a push renders its events."),
     ];
 
-    private static readonly Schema _stated = Named("NewSubscription", ObjectOf(
+    private static readonly Schema _newSubscription = Named("NewSubscription", ObjectOf(
     [
         .. _options,
         Optional("from", Amount, "Of a new one: the first revision, or 0 for all rows. Left out, the next change."),
@@ -113,7 +113,7 @@ internal static class SubscriptionSpec
         CommonSpec.AsText("lease"),
         Optional("site", Text, "Of a shared table: the site that wrote the change.")));
 
-    private static readonly Response _shown = new(200, "How it stands.", Body.Json(_status));
+    private static readonly Response _statusResponse = new(200, "How it stands.", Body.Json(_status));
 
     public static EndpointSpec List() => new("listSubscriptions", "The subscriptions that the token may see.")
     {
@@ -125,13 +125,13 @@ internal static class SubscriptionSpec
     };
 
     public static EndpointSpec Get() =>
-        OfLeader("getSubscription", "A subscription's definition and progress.", _shown);
+        OfLeader("getSubscription", "A subscription's definition and progress.", _statusResponse);
 
     public static EndpointSpec Put() => new("putSubscription", "Makes a subscription, or changes its definition.")
     {
         Description = $"A change keeps the progress. {Rights}",
         Parameters = _ofWrite,
-        Body = Body.Json(_stated),
+        Body = Body.Json(_newSubscription),
         Responses =
         [
             new(201, "It is new.", Body.Json(_defined), Replayed),
@@ -155,7 +155,7 @@ internal static class SubscriptionSpec
         [
             .. _ofLeader,
             InQuery("worker", Text, "The worker's name, for traces and the logs of proxies."),
-            InQuery("most", Int.Between(1, WorkerRequests.MostEvents).Default(SubscriptionCalls.UsualCount),
+            InQuery("most", Int.Between(1, WorkerRequests.MaxEvents).Default(SubscriptionCalls.DefaultCount),
                 "The most events."),
         ],
         Responses =
@@ -177,13 +177,13 @@ internal static class SubscriptionSpec
     {
         Body = Body.Json(ObjectOf(
             _claim,
-            Optional("done", ArrayOf(Text).AtMost(WorkerRequests.MostEvents), "The ids of finished events."),
-            Optional("release", ArrayOf(Text).AtMost(WorkerRequests.MostEvents), "Not begun: no attempt counts."),
+            Optional("done", ArrayOf(Text).AtMost(WorkerRequests.MaxEvents), "The ids of finished events."),
+            Optional("release", ArrayOf(Text).AtMost(WorkerRequests.MaxEvents), "Not begun: no attempt counts."),
             Optional("again", ArrayOf(ObjectOf(
                 Required("id", Text),
                 Optional("after", Period, "The pause before the next attempt. Left out, that of retries."),
                 Optional("why", Text, "For the status and the dead letter.")).Closed()).AtMost(
-                    WorkerRequests.MostEvents)))
+                    WorkerRequests.MaxEvents)))
             .Closed()),
         Problems = [Absent, Conflict, CommitTimeout],
     };
@@ -197,13 +197,13 @@ internal static class SubscriptionSpec
         Problems = [Absent, Conflict, CommitTimeout],
     };
 
-    public static EndpointSpec Pause() => OfLeader("pauseSubscription", "Stops handing out events.", _shown) with
+    public static EndpointSpec Pause() => OfLeader("pauseSubscription", "Stops handing out events.", _statusResponse) with
     {
         Problems = [Absent, CommitTimeout],
     };
 
     public static EndpointSpec Resume() =>
-        OfLeader("resumeSubscription", "Ends a pause, and retries at once.", _shown) with
+        OfLeader("resumeSubscription", "Ends a pause, and retries at once.", _statusResponse) with
         {
             Problems = [Absent, Conflict, Compacted, CommitTimeout],
         };
@@ -238,7 +238,7 @@ internal static class SubscriptionSpec
         Parameters =
         [
             .. _ofLeader,
-            InQuery("limit", Int.Between(1, SubscriptionRequests.MostLetters).Default(SubscriptionCalls.UsualCount),
+            InQuery("limit", Int.Between(1, SubscriptionRequests.MaxLetters).Default(SubscriptionCalls.DefaultCount),
                 "The most letters."),
             InQuery("after", Text, "What the page before has as next."),
         ],
@@ -256,7 +256,7 @@ internal static class SubscriptionSpec
         Problems = [Absent],
     };
 
-    public static EndpointSpec Discard() => OfLeader("discardDeadLetters", "Removes all dead letters.", _shown) with
+    public static EndpointSpec Discard() => OfLeader("discardDeadLetters", "Removes all dead letters.", _statusResponse) with
     {
         Problems = [Absent, CommitTimeout],
     };

@@ -5,7 +5,7 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// <summary>The metrics of subscriptions.</summary>
 internal static class SubscriptionSeries
 {
-    private const int Subscriptions = SubscriptionKeeper.Most;
+    private const int Subscriptions = SubscriptionManager.MaxSubscriptions;
 
     private static readonly SeriesList _all = [];
 

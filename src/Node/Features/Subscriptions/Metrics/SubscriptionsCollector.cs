@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Features.Subscriptions;
 internal sealed class SubscriptionsCollector(Func<IEnumerable<SubscriptionStatus>> survey) : ICollector
 {
     /// <inheritdoc/>
-    public ValueTask CollectAsync(Sheet sheet, CancellationToken cancellation)
+    public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         foreach (var status in survey())
         {
@@ -18,15 +18,15 @@ internal sealed class SubscriptionsCollector(Func<IEnumerable<SubscriptionStatus
                 SubscriptionState.Paused => "paused",
                 _ => "lost",
             };
-            sheet.Set(SubscriptionSeries.State, 1, name, state);
-            sheet.Set(SubscriptionSeries.Lag, status.Lag.Seconds, name);
-            sheet.Set(SubscriptionSeries.Backlog, status.Lag.Revisions, name);
-            sheet.Set(SubscriptionSeries.Failing, status.FailingSeconds ?? 0, name);
-            sheet.Set(SubscriptionSeries.DeadLetters, status.Dead, name);
-            sheet.Set(SubscriptionSeries.Held, status.Held?.Seconds ?? 0, name);
-            sheet.Set(SubscriptionSeries.HoldUse, status.Held is { } held ? held.Seconds / held.LimitSeconds : 0, name);
-            sheet.CountWhileKnown(SubscriptionSeries.Attempts, status.Attempts.Delivered, name, "delivered");
-            sheet.CountWhileKnown(SubscriptionSeries.Attempts, status.Attempts.Failed, name, "failed");
+            writer.Set(SubscriptionSeries.State, 1, name, state);
+            writer.Set(SubscriptionSeries.Lag, status.Lag.Seconds, name);
+            writer.Set(SubscriptionSeries.Backlog, status.Lag.Revisions, name);
+            writer.Set(SubscriptionSeries.Failing, status.FailingSeconds ?? 0, name);
+            writer.Set(SubscriptionSeries.DeadLetters, status.Dead, name);
+            writer.Set(SubscriptionSeries.Held, status.Held?.Seconds ?? 0, name);
+            writer.Set(SubscriptionSeries.HoldUse, status.Held is { } held ? held.Seconds / held.LimitSeconds : 0, name);
+            writer.CountWhileKnown(SubscriptionSeries.Attempts, status.Attempts.Delivered, name, "delivered");
+            writer.CountWhileKnown(SubscriptionSeries.Attempts, status.Attempts.Failed, name, "failed");
         }
 
         return default;

@@ -19,20 +19,20 @@ internal sealed class AddressGuard(WebhookAllowList allowed, NameResolver resolv
     public async Task<(IPAddress[] Addresses, string? Refusal)> AdmitAsync(Uri url, CancellationToken cancellation)
     {
         // Check before the lookup, because a DNS query is an outgoing message too.
-        if (allowed.Refuse(url) is { } refusal)
+        if (allowed.Validate(url) is { } rejection)
         {
-            return ([], refusal);
+            return ([], rejection);
         }
 
-        IPAddress[] found = IPAddress.TryParse(url.IdnHost, out var stated)
-            ? [stated]
+        IPAddress[] found = IPAddress.TryParse(url.IdnHost, out var literal)
+            ? [literal]
             : await resolve(url.IdnHost, cancellation);
         if (found.Length == 0)
         {
             return ([], $"{url.IdnHost} has no address");
         }
 
-        var admitted = Array.FindAll(found, address => allowed.Refuse(url, address) is null);
-        return (admitted, admitted.Length == 0 ? allowed.Refuse(url, found[0]) : null);
+        var admitted = Array.FindAll(found, address => allowed.Validate(url, address) is null);
+        return (admitted, admitted.Length == 0 ? allowed.Validate(url, found[0]) : null);
     }
 }

@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Features.Subscriptions.Webhooks;
 internal sealed class CloudEventJson(string cluster)
 {
     /// <summary>Routers copy the subject into a header, so a longer key is left out of it.</summary>
-    private const int LongestKey = 1024;
+    private const int MaxKeyBytes = 1024;
 
     private readonly byte[] _source =
         Encoding.UTF8.GetBytes($",\"source\":\"/raftcluster/{Uri.EscapeDataString(cluster)}\"");
@@ -19,22 +19,22 @@ internal sealed class CloudEventJson(string cluster)
     /// <param name="json">The event as <c>take</c> returns it.</param>
     public void Write(IBufferWriter<byte> output, ReadOnlySpan<byte> json)
     {
-        var parts = EventParts.Read(json);
+        var fields = EventFields.Read(json);
         output.Write("{\"specversion\":\"1.0\",\"id\":"u8);
-        output.Write(parts.Id);
+        output.Write(fields.Id);
         output.Write(_source);
         output.Write(",\"type\":\"raftcluster.row."u8);
-        output.Write(parts.Operation);
+        output.Write(fields.Operation);
         output.Write("\",\"subject\":\""u8);
-        WriteEscaped(output, parts.Table);
-        if (Encoding.UTF8.GetByteCount(EventParts.TextOf(parts.Key)) <= LongestKey)
+        WriteEscaped(output, fields.Table);
+        if (Encoding.UTF8.GetByteCount(EventFields.TextOf(fields.Key)) <= MaxKeyBytes)
         {
             output.Write("/"u8);
-            WriteEscaped(output, parts.Key);
+            WriteEscaped(output, fields.Key);
         }
 
         output.Write("\",\"time\":"u8);
-        output.Write(parts.At);
+        output.Write(fields.At);
         output.Write(",\"datacontenttype\":\"application/json\",\"data\":"u8);
         output.Write(json);
         output.Write("}"u8);
@@ -43,7 +43,7 @@ internal sealed class CloudEventJson(string cluster)
     /// <summary>An attribute must not have control characters, which a key may have.</summary>
     private static void WriteEscaped(IBufferWriter<byte> output, ReadOnlySpan<byte> jsonString)
     {
-        var escaped = Uri.EscapeDataString(EventParts.TextOf(jsonString));
+        var escaped = Uri.EscapeDataString(EventFields.TextOf(jsonString));
         Encoding.UTF8.GetBytes(escaped.Replace("%2F", "/", StringComparison.Ordinal), output);
     }
 }

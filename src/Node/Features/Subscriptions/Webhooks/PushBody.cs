@@ -19,10 +19,10 @@ internal readonly record struct PushBody(string Id, string ContentType, ReadOnly
 /// </param>
 internal sealed class PushBodies(EventFormat format, string cluster, bool inBatches)
 {
-    private const int RoomForEnvelope = 384;
+    private const int EnvelopeBytes = 384;
 
     /// <summary>Debezium's envelope has the key twice more, escaped and perhaps in base64.</summary>
-    private const int RoomForByteOfKey = 15;
+    private const int BytesPerKeyByte = 15;
 
     private readonly DebeziumJson _debezium = new(cluster);
     private readonly CloudEventJson _cloudEvents = new(cluster);
@@ -33,14 +33,14 @@ internal sealed class PushBodies(EventFormat format, string cluster, bool inBatc
         var length = 0;
         foreach (var one in events)
         {
-            length += one.Json.Length + RoomForEnvelope;
-            length += format == EventFormat.Debezium ? RoomForByteOfKey * one.Key.Length : 0;
+            length += one.Json.Length + EnvelopeBytes;
+            length += format == EventFormat.Debezium ? BytesPerKeyByte * one.Key.Length : 0;
         }
 
         var body = new ArrayBufferWriter<byte>(length);
         if (format == EventFormat.Json)
         {
-            var first = EventParts.Read(events[0].Json.Span);
+            var first = EventFields.Read(events[0].Json.Span);
             body.Write("{\"type\":\"raftcluster."u8);
             body.Write(inBatches ? "batch"u8 : "row."u8);
             body.Write(inBatches ? default : first.Operation);
@@ -91,7 +91,7 @@ internal sealed class PushBodies(EventFormat format, string cluster, bool inBatc
         switch (format)
         {
             case EventFormat.Debezium:
-                _debezium.Write(body, EventParts.Read(json));
+                _debezium.Write(body, EventFields.Read(json));
                 break;
             case EventFormat.CloudEvents:
                 _cloudEvents.Write(body, json);

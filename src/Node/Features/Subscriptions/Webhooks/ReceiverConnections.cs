@@ -42,7 +42,7 @@ internal sealed class ReceiverConnections(string name, int maximum, NodeBudgets 
     private int _count;
 
     private bool HasSpareSockets => !Sockets.HasWaiters
-        && Sockets.Available > Math.Min(SubscriptionKeeper.Most, (Sockets.Used + Sockets.Available) / 2);
+        && Sockets.Available > Math.Min(SubscriptionManager.MaxSubscriptions, (Sockets.Used + Sockets.Available) / 2);
 
     private MemoryBudget Sockets => budgets.WebhookSockets;
 

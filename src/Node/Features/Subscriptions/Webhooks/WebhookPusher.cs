@@ -18,16 +18,16 @@ internal sealed class WebhookPusher(
     private static readonly TimeSpan _idleTimeout = TimeSpan.FromSeconds(10);
 
     /// <inheritdoc/>
-    public string? Refuse(PushTarget target) => options.WebhookAllow.Refuse(target.Url);
+    public string? Reject(PushTarget target) => options.WebhookAllow.Validate(target.Url);
 
     /// <inheritdoc/>
-    public async Task PushAsync(IDeliveries deliveries, CancellationToken over)
+    public async Task PushAsync(IDeliveries deliveries, CancellationToken stopped)
     {
         var target = deliveries.Definition.Push!;
-        var bodies = new PushBodies(deliveries.Definition.Format, options.Cluster, inBatches: target.Most > 1);
+        var bodies = new PushBodies(deliveries.Definition.Format, options.Cluster, inBatches: target.Max > 1);
         var connections = new ReceiverConnections(
             deliveries.Name, target.Concurrency, budgets, () => new WebhookSender(options.WebhookAllow, time, resolve));
-        using var ended = CancellationTokenSource.CreateLinkedTokenSource(over);
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(stopped);
         List<Task> requests = [];
         try
         {

@@ -15,7 +15,7 @@ internal sealed class WebhookSender : IDisposable
     /// <summary>How long one of several addresses may take to accept, before the next is tried.</summary>
     private static readonly TimeSpan _nextAddressAfter = TimeSpan.FromSeconds(2);
 
-    private static readonly TimeSpan _longestRetryAfter = TimeSpan.FromHours(24);
+    private static readonly TimeSpan _maxRetryAfter = TimeSpan.FromHours(24);
     private static readonly string _agent = $"raftcluster/{Product.Version}";
 
     private readonly AddressGuard _guard;
@@ -58,14 +58,14 @@ _time = time;
             static state => ((CancellationTokenSource)state!).Cancel(), limit);
         try
         {
-            using var answer = await _http.SendAsync(request, limit.Token);
-            return Judge(answer);
+            using var response = await _http.SendAsync(request, limit.Token);
+            return OutcomeOf(response);
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
             return new DeliveryOutcome.Failed("the receiver did not answer within the time limit");
         }
-        catch (HttpRequestException refused) when (refused.InnerException is AddressRefusedException cause)
+        catch (HttpRequestException rejected) when (rejected.InnerException is AddressRejectedException cause)
         {
             return new DeliveryOutcome.Failed(cause.Message);
         }
@@ -128,23 +128,23 @@ _time = time;
         return request;
     }
 
-    private DeliveryOutcome Judge(HttpResponseMessage answer)
+    private DeliveryOutcome OutcomeOf(HttpResponseMessage response)
     {
-        var status = (int)answer.StatusCode;
-        if (answer.IsSuccessStatusCode)
+        var status = (int)response.StatusCode;
+        if (response.IsSuccessStatusCode)
         {
             return new DeliveryOutcome.Delivered();
         }
 
-        if (answer.StatusCode == HttpStatusCode.Gone)
+        if (response.StatusCode == HttpStatusCode.Gone)
         {
             return new DeliveryOutcome.Gone("the receiver answered 410: it wants no more requests");
         }
 
         // At least a second: a date in the past must not use up all attempts at once.
-        var asked = answer.Headers.RetryAfter;
-        TimeSpan? pause = (asked?.Delta ?? (asked?.Date - _time.GetUtcNow())) is { } stated
-            ? TimeSpan.FromTicks(Math.Clamp(stated.Ticks, TimeSpan.TicksPerSecond, _longestRetryAfter.Ticks))
+        var retryAfter = response.Headers.RetryAfter;
+        TimeSpan? pause = (retryAfter?.Delta ?? (retryAfter?.Date - _time.GetUtcNow())) is { } specified
+            ? TimeSpan.FromTicks(Math.Clamp(specified.Ticks, TimeSpan.TicksPerSecond, _maxRetryAfter.Ticks))
             : null;
         var hint = status is >= 300 and < 400 ? ", and the node follows no redirect" : "";
         return new DeliveryOutcome.Failed($"the receiver answered {status}{hint}", pause) { Status = status };
@@ -154,10 +154,10 @@ _time = time;
     {
         using var connecting = CancellationTokenSource.CreateLinkedTokenSource(timeout, _closed.Token);
         var cancellation = connecting.Token;
-        var (addresses, refusal) = await _guard.AdmitAsync(context.InitialRequestMessage.RequestUri!, cancellation);
-        if (refusal is not null)
+        var (addresses, rejection) = await _guard.AdmitAsync(context.InitialRequestMessage.RequestUri!, cancellation);
+        if (rejection is not null)
         {
-            throw new AddressRefusedException(refusal);
+            throw new AddressRejectedException(rejection);
         }
 
         var port = context.DnsEndPoint.Port;
@@ -193,5 +193,5 @@ _time = time;
         }
     }
 
-    private sealed class AddressRefusedException(string message) : IOException(message);
+    private sealed class AddressRejectedException(string message) : IOException(message);
 }

@@ -13,7 +13,7 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
     /// <summary>This many range reads can be at different keys of a partition.</summary>
     private const int MaxPerPartition = 32;
     private const long MaxBytes = 4 << 20;
-    private const int BytesBesideKeys = 80;
+    private const int OverheadPerGap = 80;
 
     private readonly Lock _gate = new();
     private readonly Dictionary<long, (long Writes, List<(byte[] From, byte[] To)> Gaps)> _partitions = [];
@@ -21,7 +21,7 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
 
     /// <summary>The gaps for a read of some ranges. It must be called before the read takes its snapshot.</summary>
     public IKeyGaps For((byte[] From, byte[] To)[] ranges) => new Reading(
-        this, ranges.Select(range => CopyKey.PartitionOf(range.From)).ToDictionary(partition => partition, writesIn));
+        this, ranges.Select(range => StorageKeys.PartitionOf(range.From)).ToDictionary(partition => partition, writesIn));
 
     /// <summary>Empties the cache.</summary>
     public void Clear()
@@ -35,11 +35,11 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
 
     private static int Compare(byte[] one, byte[] other) => one.AsSpan().SequenceCompareTo(other);
 
-    private static long SizeOf((byte[] From, byte[] To) gap) => gap.From.Length + gap.To.Length + BytesBesideKeys;
+    private static long SizeOf((byte[] From, byte[] To) gap) => gap.From.Length + gap.To.Length + OverheadPerGap;
 
     private (byte[] From, byte[] To)? Narrow(byte[] from, byte[] to, bool descending)
     {
-        var partition = CopyKey.PartitionOf(from);
+        var partition = StorageKeys.PartitionOf(from);
         lock (_gate)
         {
             if (!_partitions.TryGetValue(partition, out var known) || known.Writes != writesIn(partition))
@@ -66,7 +66,7 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
 
     private void Add(byte[] from, byte[] to, long writes)
     {
-        var partition = CopyKey.PartitionOf(from);
+        var partition = StorageKeys.PartitionOf(from);
         lock (_gate)
         {
             if (writes != writesIn(partition) || Compare(from, to) >= 0)
@@ -102,6 +102,6 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
         public (byte[] From, byte[] To)? Narrow(byte[] first, byte[] beyond, bool descending) =>
             gaps.Narrow(first, beyond, descending);
 
-        public void Add(byte[] first, byte[] beyond) => gaps.Add(first, beyond, writes[CopyKey.PartitionOf(first)]);
+        public void Add(byte[] first, byte[] beyond) => gaps.Add(first, beyond, writes[StorageKeys.PartitionOf(first)]);
     }
 }

@@ -7,28 +7,28 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Delays a member's removal, on the leader, until no placed table can lose a row by it. A live member gets the weight
 /// 0, and must hand off all its rows. A dead one may go if half of each partition's owners remain.
 /// </summary>
-internal sealed class LeavingGate(CopyParts parts, CopyServer server, DiskSurvey disks, Action hurry)
+internal sealed class LeavingGate(CopyParts services, ReplicaServer server, DiskMonitor disks, Action wakeMaintenance)
 {
     /// <summary>How long one request waits.</summary>
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
 
-    /// <inheritdoc cref="ICopyDuties.IsLeaving"/>
-    public bool IsLeaving(string node) => parts.Tables.Placed.Count > 0 && parts.Layouts.Settings.Of(node).IsLeaving;
+    /// <inheritdoc cref="IReplicaHandler.IsLeaving"/>
+    public bool IsLeaving(string node) => services.Tables.Placed.Count > 0 && services.Layouts.Settings.Of(node).IsLeaving;
 
-    /// <inheritdoc cref="ICopyDuties.PrepareLeavingAsync"/>
+    /// <inheritdoc cref="IReplicaHandler.PrepareLeavingAsync"/>
     public async ValueTask<RemovalWait?> PrepareAsync(string node, bool isAlive, CancellationToken cancellation)
     {
-        if (parts.Tables.Placed.Count == 0)
+        if (services.Tables.Placed.Count == 0)
         {
             return null;
         }
 
-        var settings = disks.Update(parts.Layouts.Settings);
-        var others = parts.Gossip.Members.Where(other => other != node).Select(settings.CandidateOf).ToList();
+        var settings = disks.Update(services.Layouts.Settings);
+        var others = services.Gossip.Members.Where(other => other != node).Select(settings.CandidateOf).ToList();
         if (!isAlive)
         {
-            return parts.Tables.Placed.Select(table => RefuseLoss(table, node, others)).FirstOrDefault(
+            return services.Tables.Placed.Select(table => RejectIfRowsWouldBeLost(table, node, others)).FirstOrDefault(
                 why => why is not null);
         }
 
@@ -43,25 +43,25 @@ internal sealed class LeavingGate(CopyParts parts, CopyServer server, DiskSurvey
         {
             // A member that has just died must not be marked as leaving, because then only an operator could abandon
             // it.
-            if (await server.AskAsync(node, [CopyRequest.About(CopyQuestion.Disk, 0)], cancellation, PeerChannel.CopyReads)
+            if (await server.RequestAsync(node, [CopyRequest.ForTable(ReplicaRequestKind.Disk, 0)], cancellation, PeerChannel.CopyReads)
                 .ConfigureAwait(false) is null)
             {
                 return new RemovalWait(why, IsFinal: false);
             }
 
             why = $"{node} is about to hand its partitions over, so retry";
-            await parts.Layouts.Rows.ChangeAsync(now => MarkLeaving(now, node), cancellation).ConfigureAwait(false);
-            hurry();
-            var begun = parts.Time.GetTimestamp();
-            while (parts.Time.GetElapsedTime(begun) <= _timeLimit)
+            await services.Layouts.Rows.ChangeAsync(now => MarkLeaving(now, node), cancellation).ConfigureAwait(false);
+            wakeMaintenance();
+            var started = services.Time.GetTimestamp();
+            while (services.Time.GetElapsedTime(started) <= _timeLimit)
             {
-                if (await FindRowsAsync(node, cancellation).ConfigureAwait(false) is not { } found)
+                if (await DescribeRemainingRowsAsync(node, cancellation).ConfigureAwait(false) is not { } found)
                 {
                     return null;
                 }
 
                 why = found;
-                await Task.Delay(_pause, parts.Time, cancellation).ConfigureAwait(false);
+                await Task.Delay(_pause, services.Time, cancellation).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
@@ -77,16 +77,16 @@ internal sealed class LeavingGate(CopyParts parts, CopyServer server, DiskSurvey
     /// Sets a member's weight to 0, unless a concurrent removal has left it the last member with a weight.
     /// </summary>
     private PlacementSettings MarkLeaving(PlacementSettings settings, string node) =>
-        parts.Gossip.Members.Any(other => other != node && settings.CandidateOf(other).Weight > 0)
+        services.Gossip.Members.Any(other => other != node && settings.CandidateOf(other).Weight > 0)
             ? settings.With(node, settings.Of(node) with { Weight = 0, IsLeaving = true })
             : settings;
 
     /// <summary>A dead member hands nothing off, so half of each partition's owners must remain.</summary>
-    private RemovalWait? RefuseLoss(Table table, string node, List<Candidate> others)
+    private RemovalWait? RejectIfRowsWouldBeLost(Table table, string node, List<Candidate> others)
     {
-        var lost = parts.Layouts.Of(table.Created)?.Partitions.Count(
-            layout => new[] { layout.Holders, layout.Next }.Any(
-            set => set.Any(disk => disk.Node == node) && 2 * Mover.Present(set, others).Count < set.Length));
+        var lost = services.Layouts.Of(table.Created)?.Partitions.Count(
+            layout => new[] { layout.Owners, layout.Next }.Any(
+            set => set.Any(disk => disk.Node == node) && 2 * PartitionMover.Present(set, others).Count < set.Length));
         return lost is null or 0 ? null : new RemovalWait(
             $"{node} does not respond, and without it {lost} partitions of {table.Name} would keep less than half of "
             + $"their "
@@ -95,30 +95,30 @@ internal sealed class LeavingGate(CopyParts parts, CopyServer server, DiskSurvey
             IsFinal: true);
     }
 
-    private async Task<string?> FindRowsAsync(string node, CancellationToken stop)
+    private async Task<string?> DescribeRemainingRowsAsync(string node, CancellationToken stop)
     {
-        var settings = parts.Layouts.Settings;
+        var settings = services.Layouts.Settings;
         if (settings.Of(node).Weight != 0)
         {
             return $"the weight of {node} is not 0 yet, so retry";
         }
 
-        foreach (var table in parts.Tables.Placed)
+        foreach (var table in services.Tables.Placed)
         {
-            var layout = parts.Layouts.Of(table.Created);
-            if (layout?.Partitions.Count(one => one.All.Any(disk => disk.Node == node)) is > 0 and var held)
+            var layout = services.Layouts.Of(table.Created);
+            if (layout?.Partitions.Count(one => one.All.Any(disk => disk.Node == node)) is > 0 and var owned)
             {
-                return $"{node} has weight 0 now, and still holds {held} partitions of {table.Name}: "
-                    + (settings.IsPaused || settings.Holds(layout!, parts.Options.Epoch)
+                return $"{node} has weight 0 now, and still holds {owned} partitions of {table.Name}: "
+                    + (settings.IsPaused || settings.AwaitsResume(layout!, services.Options.Epoch)
                         ? "moves are paused, so run 'raftctl placement resume'"
                         : $"they move while all their owners respond, so retry; see 'raftctl table placement "
                             + $"{table.Name}'");
             }
 
-            var requests = Partitions.Of(table).Select(partition => CopyRequest.About(CopyQuestion.Strays, partition))
-                .Prepend(parts.Layouts.Fence(table.Created));
-            var answers = await server.AskAsync(node, requests, stop, PeerChannel.CopyReads).ConfigureAwait(false);
-            if (answers is null || answers.Skip(1).Any(answer => Strays.GenerationOf(answer) == long.MaxValue))
+            var requests = Partitions.Of(table).Select(partition => CopyRequest.ForTable(ReplicaRequestKind.Strays, partition))
+                .Prepend(services.Layouts.FenceRequest(table.Created));
+            var responses = await server.RequestAsync(node, requests, stop, PeerChannel.CopyReads).ConfigureAwait(false);
+            if (responses is null || responses.Skip(1).Any(response => HintedRowDelivery.GenerationOf(response) == long.MaxValue))
             {
                 return $"{node} has yet to bring its rows of {table.Name} to all of their owners, so retry; "
                     + $"see 'raftctl table copies {table.Name}'";

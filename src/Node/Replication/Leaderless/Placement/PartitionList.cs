@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </summary>
 internal static class PartitionList
 {
-    private const int SetLength = CopyKey.MostPartitions / 8;
+    private const int SetLength = StorageKeys.MaxPartitions / 8;
 
     /// <summary>The request: its record is <c>descending:u8, a bit for each partition, the range's end</c>.</summary>
     public static CopyRequest Request(PlaceRange range, IEnumerable<int> numbers)
@@ -22,66 +22,66 @@ internal static class PartitionList
             set[number / 8] |= (byte)(1 << (number % 8));
         }
 
-        var first = Partitions.In(CopyKey.Partition(CopyKey.TableOf(range.From), 0), range.From);
+        var first = Partitions.In(StorageKeys.Partition(StorageKeys.TableOf(range.From), 0), range.From);
         return new CopyRequest(
-            CopyQuestion.List, first, 0, (byte[])[range.Descending ? (byte)1 : (byte)0, .. set, .. range.To]);
+            ReplicaRequestKind.List, first, 0, (byte[])[range.Descending ? (byte)1 : (byte)0, .. set, .. range.To]);
     }
 
     /// <summary>
     /// Serves the request. The response is <c>complete:u8</c>, followed by rows in the format of a backup.
     /// </summary>
-    public static CopyAnswer Answer(LocalCopy copy, in CopyRequest request)
+    public static CopyAnswer Respond(LocalReplica replica, in CopyRequest request)
     {
-        var table = CopyKey.TableOf(request.Place);
-var told = request.Record.ToArray();
-        var range = new PlaceRange(Partitions.In(table, request.Place), told[(1 + SetLength)..], told[0] == 1);
-        var ranges = Enumerable.Range(0, range.IsEmpty ? 0 : CopyKey.MostPartitions)
-            .Where(number => (told[1 + (number / 8)] & (1 << (number % 8))) != 0)
-            .Select(number => In(CopyKey.Partition(table, number), range))
+        var table = StorageKeys.TableOf(request.StorageKey);
+var payload = request.Record.ToArray();
+        var range = new PlaceRange(Partitions.In(table, request.StorageKey), payload[(1 + SetLength)..], payload[0] == 1);
+        var ranges = Enumerable.Range(0, range.IsEmpty ? 0 : StorageKeys.MaxPartitions)
+            .Where(number => (payload[1 + (number / 8)] & (1 << (number % 8))) != 0)
+            .Select(number => In(StorageKeys.Partition(table, number), range))
             .Select(part => (part.From, part.To));
         var page = new CopyPage(
-            range, copy.ReadByKey([.. ranges], CopyPage.MostRows, CopyPage.MostBytes, range.Descending));
+            range, replica.ReadByKey([.. ranges], CopyPage.MaxRows, CopyPage.MaxBytes, range.Descending));
         var output = new ArrayBufferWriter<byte>();
-        output.Write([page.Rows.Count < CopyPage.MostRows && page.Bytes < CopyPage.MostBytes ? (byte)1 : (byte)0]);
+        output.Write([page.Rows.Count < CopyPage.MaxRows && page.Bytes < CopyPage.MaxBytes ? (byte)1 : (byte)0]);
         foreach (var row in page.Rows)
         {
-            CopyDump.Write(output, row with { Place = Partitions.In(table, row.Place) });
+            ReplicaDump.Write(output, row with { StorageKey = Partitions.In(table, row.StorageKey) });
         }
 
-        return CopyAnswer.Tell(output.WrittenMemory);
+        return CopyAnswer.WithRecord(output.WrittenMemory);
     }
 
     /// <summary>Reads a response.</summary>
-    public static CopyPage Read(PlaceRange range, CopyAnswer answer)
+    public static CopyPage Read(PlaceRange range, CopyAnswer response)
     {
-        var isWhole = answer.Record.Span[0] == 1;
+        var isComplete = response.Record.Span[0] == 1;
 var rows = new List<KeptRow>();
-        for (var rest = answer.Record.Span[1..]; CopyDump.TakeFirst(ref rest) is { } row;)
+        for (var rest = response.Record.Span[1..]; ReplicaDump.ReadNext(ref rest) is { } row;)
         {
             rows.Add(row);
         }
 
-        return new CopyPage(isWhole ? range : range.UpTo(rows[^1].Place), rows);
+        return new CopyPage(isComplete ? range : range.UpTo(rows[^1].StorageKey), rows);
     }
 
-    /// <summary>Serves <see cref="CopyQuestion.Conflicts"/> for all partitions of a table.</summary>
-    public static IEnumerable<byte[]> FindOpen(LocalCopy copy, byte[] from, int partitions)
+    /// <summary>Serves <see cref="ReplicaRequestKind.Conflicts"/> for all partitions of a table.</summary>
+    public static IEnumerable<byte[]> FindOpen(LocalReplica replica, byte[] from, int partitions)
     {
-        var table = CopyKey.TableOf(from);
+        var table = StorageKeys.TableOf(from);
         var range = PlaceRange.Of(table) with { From = Partitions.In(table, from) };
         return Enumerable.Range(0, partitions)
             .SelectMany(
-                number => copy.Several.First(copy, In(CopyKey.Partition(table, number), range), CopyPage.MostRows))
-            .Select(place => Partitions.In(table, place))
-            .Order(PlaceComparer.Instance)
-            .Take(CopyPage.MostRows);
+                number => replica.Conflicts.First(replica, In(StorageKeys.Partition(table, number), range), CopyPage.MaxRows))
+            .Select(storageKey => Partitions.In(table, storageKey))
+            .Order(StorageKeyComparer.Instance)
+            .Take(CopyPage.MaxRows);
     }
 
     /// <summary>Maps a table's range to a partition.</summary>
     private static PlaceRange In(long partition, PlaceRange range) => range with
     {
         From = Partitions.In(partition, range.From),
-        To = CopyKey.TableOf(range.To) == CopyKey.TableOf(partition)
+        To = StorageKeys.TableOf(range.To) == StorageKeys.TableOf(partition)
             ? Partitions.In(partition, range.To)
             : PlaceRange.Of(partition).To,
     };

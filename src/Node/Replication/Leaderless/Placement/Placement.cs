@@ -11,23 +11,23 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// and locates partitions, places a new table, sets zones and weights, accepts the loss of disks, and loads backups.
 /// Operations that change the Raft log must run on the leader.
 /// </summary>
-internal sealed class Placement(CopyParts parts, DiskSurvey disks, PlacedSurvey survey, Quorums quorums)
+internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTableAdmin admin, Quorums quorums)
 {
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
 
     /// <summary>How long a new table waits for the responses of all members.</summary>
-    private static readonly TimeSpan _forAll = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _timeoutForAll = TimeSpan.FromSeconds(2);
 
     /// <summary>How many members have a weight, as far as they have responded.</summary>
-    public int Able => disks.Candidates(disks.Update(parts.Layouts.Settings)).Count(member => member.Weight > 0);
+    public int MembersWithWeight => disks.Candidates(disks.Update(services.Layouts.Settings)).Count(member => member.Weight > 0);
 
     /// <summary>The settings in the log.</summary>
-    public PlacementSettings Settings => parts.Layouts.Settings;
+    public PlacementSettings Settings => services.Layouts.Settings;
 
     /// <summary>Reports a table's placement; null when it is dropped.</summary>
-    public PlacementReport? Report(Table table) => parts.Layouts.Of(table.Created) is { } layout
+    public PlacementReport? Report(Table table) => services.Layouts.Of(table.Created) is { } layout
         ? PlacementReport.Of(
-            table, layout, Settings.WithDisksOf(layout.Partitions), parts.Gossip.Members, parts.Options.Epoch)
+            table, layout, Settings.WithDisksOf(layout.Partitions), services.Gossip.Members, services.Options.Epoch)
         : null;
 
     /// <summary>
@@ -37,7 +37,7 @@ internal sealed class Placement(CopyParts parts, DiskSurvey disks, PlacedSurvey 
     public async Task<PlacementReport?> ReportAsync(Table table, CancellationToken stop)
     {
         var report = Report(table);
-        if (report is null || (report.IsSettled && !parts.Gossip.Members.Any(node => Settings.Of(node).IsLeaving)))
+        if (report is null || (report.IsSettled && !services.Gossip.Members.Any(node => Settings.Of(node).IsLeaving)))
         {
             return report;
         }
@@ -46,7 +46,7 @@ internal sealed class Placement(CopyParts parts, DiskSurvey disks, PlacedSurvey 
         var refreshing = disks.RefreshAsync();
         if (disks.Obstacles() is [])
         {
-            await refreshing.WaitAsync(DiskSurvey.ResponseTimeout + _pause, parts.Time, stop)
+            await refreshing.WaitAsync(DiskMonitor.ResponseTimeout + _pause, services.Time, stop)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
@@ -63,38 +63,38 @@ internal sealed class Placement(CopyParts parts, DiskSurvey disks, PlacedSurvey 
     /// </summary>
     public (int Held, int Moving, int Degraded) Count()
     {
-        var all = parts.Tables.Placed.SelectMany(table => parts.Layouts.Of(table.Created)?.Partitions ?? []).ToList();
+        var all = services.Tables.Placed.SelectMany(table => services.Layouts.Of(table.Created)?.Partitions ?? []).ToList();
         var settings = Settings.WithDisksOf(all);
-        var members = all.Count == 0 ? [] : parts.Gossip.Members.Select(settings.CandidateOf).ToList();
+        var members = all.Count == 0 ? [] : services.Gossip.Members.Select(settings.CandidateOf).ToList();
         return (
-            all.Count(layout => layout.Holders.Contains(parts.Layouts.Own)),
+            all.Count(layout => layout.Owners.Contains(services.Layouts.LocalDisk)),
             all.Count(layout => layout.IsMoving),
-            all.Count(layout => Mover.Present(layout.Holders, members).Count < layout.Holders.Length));
+            all.Count(layout => PartitionMover.Present(layout.Owners, members).Count < layout.Owners.Length));
     }
 
     /// <summary>Whether a table's layout still names a disk that this node has lost.</summary>
-    public bool IsRefilled(Table table)
+    public bool NeedsRefill(Table table)
     {
-        var layout = parts.Layouts.Of(table.Created);
-var own = parts.Layouts.Own;
+        var layout = services.Layouts.Of(table.Created);
+var localDisk = services.Layouts.LocalDisk;
         return layout?.Partitions.Any(
-            one => one.Holders.Any(disk => disk.Node == own.Node && disk.Id != own.Id && disk.Id != 0)) == true;
+            one => one.Owners.Any(disk => disk.Node == localDisk.Node && disk.Id != localDisk.Id && disk.Id != 0)) == true;
     }
 
     /// <summary>The greatest number of owners that a partition of a table has or is about to have.</summary>
-    public int MostCopiesOf(Table table) => parts.Layouts.Of(table.Created)?.MostCopies ?? 0;
+    public int MaxReplicasOf(Table table) => services.Layouts.Of(table.Created)?.MaxReplicas ?? 0;
 
     /// <summary>Finds a row's partition, owners and stand-ins; null when its table is dropped.</summary>
     public (int Partition, Layout Layout, string[] StandIns)? Locate(Table table, ReadOnlySpan<byte> key)
     {
         var partition = Partitions.Of(table, key);
-        if (parts.Layouts.Of(table.Created)?.Partitions[CopyKey.NumberOf(partition)] is not { } layout)
+        if (services.Layouts.Of(table.Created)?.Partitions[StorageKeys.NumberOf(partition)] is not { } layout)
         {
             return null;
         }
 
-        var standIns = new StandIns(parts).Of(partition, layout.SeenBy(default)).Take(layout.Holders.Length);
-        return (CopyKey.NumberOf(partition), layout, [.. standIns]);
+        var standIns = new StandIns(services).Of(partition, layout.ToReplicaSet(default)).Take(layout.Owners.Length);
+        return (StorageKeys.NumberOf(partition), layout, [.. standIns]);
     }
 
     /// <summary>
@@ -105,27 +105,27 @@ var own = parts.Layouts.Own;
     public async ValueTask<string?> FindWriterAsync(Table table, byte[] key, CancellationToken cancellation)
     {
         var partition = Partitions.Of(table, key);
-        if (parts.HoldersOf(partition) is not { Own: < 0, Nodes.IsEmpty: false } holders)
+        if (services.ReplicasOf(partition) is not { LocalIndex: < 0, Nodes.IsEmpty: false } holders)
         {
             return null;
         }
 
         var quorum = new Quorum(holders, Needed: 1, NeededNext: 0, IsSloppy: true);
-        var round = new ReadRound(quorum, parts.Peers, CopyRequest.About(CopyQuestion.Read, partition), default);
-        round.Start(ownCounts: false);
+        var round = new ReadRound(quorum, services.Peers, CopyRequest.ForTable(ReplicaRequestKind.Read, partition), default);
+        round.Start(localCounts: false);
         using (round.EndWith(cancellation))
         {
             await round.Task.ConfigureAwait(false);
         }
 
-        return holders.Nodes.Where((_, at) => (round.Done & holders.Current & (1ul << at)) != 0).FirstOrDefault();
+        return holders.Nodes.Where((_, at) => (round.Succeeded & holders.Current & (1ul << at)) != 0).FirstOrDefault();
     }
 
     /// <summary>
     /// Polls the members for their disks, before <see cref="FirstLayout"/>. It waits only briefly for a silent one.
     /// </summary>
-    public async Task MeetMembersAsync(TimeSpan longest, CancellationToken stop) =>
-        await disks.RefreshAsync(isUrgent: true).WaitAsync(longest < _forAll ? longest : _forAll, parts.Time, stop)
+    public async Task PollMembersAsync(TimeSpan timeout, CancellationToken stop) =>
+        await disks.RefreshAsync(isUrgent: true).WaitAsync(timeout < _timeoutForAll ? timeout : _timeoutForAll, services.Time, stop)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     /// <summary>
@@ -138,24 +138,24 @@ var own = parts.Layouts.Own;
         var plan = new Planner(members, n, table).Plan(Enumerable.Repeat(ImmutableArray<Disk>.Empty, partitions));
         if (Array.Exists(plan, holders => holders.Length < n))
         {
-            plan = new Planner(members.Select(member => member with { Takes = true }), n, table).Plan(plan);
+            plan = new Planner(members.Select(member => member with { AcceptsPartitions = true }), n, table).Plan(plan);
         }
 
         return Array.TrueForAll(plan, holders => holders.Count(disk => disk.Id != 0) > n / 2)
-            ? TableLayout.First(parts.Options.Epoch, plan)
+            ? TableLayout.First(services.Options.Epoch, plan)
             : null;
     }
 
     /// <summary>Why a member can't be given this weight; null if it can.</summary>
-    public string? RefuseWeight(string node, int weight)
+    public string? RejectWeight(string node, int weight)
     {
-        if (weight > 0 || parts.Tables.Placed.Count == 0 || Settings.CandidateOf(node).Weight == 0)
+        if (weight > 0 || services.Tables.Placed.Count == 0 || Settings.CandidateOf(node).Weight == 0)
         {
             return null;
         }
 
-        var others = parts.Gossip.Members.Count(other => other != node && Settings.CandidateOf(other).Weight > 0);
-        return parts.Tables.Placed.FirstOrDefault(table => table.Definition.Leaderless!.N > others) is { } table
+        var others = services.Gossip.Members.Count(other => other != node && Settings.CandidateOf(other).Weight > 0);
+        return services.Tables.Placed.FirstOrDefault(table => table.Definition.Leaderless!.N > others) is { } table
                 ? $"{table.Name} has n = {table.Definition.Leaderless!.N}, and only {others} other members have a "
                     + "weight: add a member or lower n first"
                 : null;
@@ -164,7 +164,7 @@ var own = parts.Layouts.Own;
     /// <summary>Gives a member a zone or a weight.</summary>
     /// <inheritdoc cref="PlacementRows.ChangeAsync"/>
     public Task<Proposal?> SetAsync(string node, string? zone, int? weight, CancellationToken stop) =>
-        parts.Layouts.Rows.ChangeAsync(
+        services.Layouts.Rows.ChangeAsync(
             settings => settings.With(node, settings.Of(node) with
             {
                 Zone = zone ?? settings.Of(node).Zone,
@@ -184,9 +184,9 @@ var own = parts.Layouts.Own;
             disks.Allowances.Reset();
         }
 
-        return parts.Layouts.Rows.ChangeAsync(
+        return services.Layouts.Rows.ChangeAsync(
             settings =>
-                settings with { IsPaused = isPaused, ResumedIn = isPaused ? settings.ResumedIn : parts.Options.Epoch },
+                settings with { IsPaused = isPaused, ResumedIn = isPaused ? settings.ResumedIn : services.Options.Epoch },
             stop);
     }
 
@@ -197,46 +197,46 @@ var own = parts.Layouts.Own;
     /// <returns>Whether that is committed.</returns>
     public async Task<bool> AcceptLossAsync(Table table, CancellationToken stop)
     {
-        parts.Gossip.ExpectReturningRows();
-        var named = parts.Layouts.Of(table.Created)?.Partitions.SelectMany(layout => layout.All).Distinct() ?? [];
-        var answering = await survey.AnsweringAsync(table, named, stop).ConfigureAwait(false);
+        services.Gossip.ExpectReturningRows();
+        var named = services.Layouts.Of(table.Created)?.Partitions.SelectMany(layout => layout.All).Distinct() ?? [];
+        var responding = await admin.FindRespondingAsync(table, named, stop).ConfigureAwait(false);
         await disks.RefreshAsync(isUrgent: true).WaitAsync(stop).ConfigureAwait(false);
-        var living = disks.Candidates(disks.Update(Settings)).Where(member => disks.Answers(member.Disk)).ToList();
-        answering.UnionWith(living.Select(member => member.Disk));
+        var living = disks.Candidates(disks.Update(Settings)).Where(member => disks.IsResponding(member.Disk)).ToList();
+        responding.UnionWith(living.Select(member => member.Disk));
         List<AcceptedLoss> losses = [];
-        if (living.Count == 0 || !await ChangeAsync(table, GiveUp, stop).ConfigureAwait(false))
+        if (living.Count == 0 || !await ChangeAsync(table, AbandonLostDisks, stop).ConfigureAwait(false))
         {
             return false;
         }
 
         if (losses.Count > 0)
         {
-            parts.Gossip.ExpectReturningRows(losses);
-            await parts.Gossip.KeepAsync().ConfigureAwait(false);
-            LossWarnings.Accepted(parts.Logger, table.Name);
+            services.Gossip.ExpectReturningRows(losses);
+            await services.Gossip.PersistAsync().ConfigureAwait(false);
+            LossWarnings.Accepted(services.Logger, table.Name);
         }
 
         return true;
 
-        TableLayout GiveUp(TableLayout known, long step)
+        TableLayout AbandonLostDisks(TableLayout known, long step)
         {
-            var nodes = known.Partitions.Where(IsLost).SelectMany(layout => layout.All).Except(answering)
+            var nodes = known.Partitions.Where(IsLost).SelectMany(layout => layout.All).Except(responding)
                 .Select(disk => disk.Node).Distinct();
             losses = [.. nodes.Select(node => AcceptedLoss.Of(
-                parts.Options.Machine, table.Created, node,
-                answering.FirstOrDefault(disk => disk.Node == node).Id, step))];
-            var partitions = known.Partitions.Select((layout, at) => IsLost(layout) ? Rest(layout, at, step) : layout);
+                services.Options.Machine, table.Created, node,
+                responding.FirstOrDefault(disk => disk.Node == node).Id, step))];
+            var partitions = known.Partitions.Select((layout, at) => IsLost(layout) ? LayoutOfSurvivors(layout, at, step) : layout);
             return known with { Partitions = [.. partitions] };
         }
 
-        bool IsLost(Layout layout) => layout.Holders.Count(answering.Contains) <= layout.Holders.Length / 2;
+        bool IsLost(Layout layout) => layout.Owners.Count(responding.Contains) <= layout.Owners.Length / 2;
 
-        Layout Rest(Layout layout, int number, long step)
+        Layout LayoutOfSurvivors(Layout layout, int number, long step)
         {
-            ImmutableArray<Disk> left = [.. layout.Holders.Where(answering.Contains)];
-            var heir = living.MaxBy(
-                member => (member.Takes && member.Weight > 0, Planner.Rank(number, member.Disk.Node)));
-            return new Layout(step, left.IsEmpty ? [heir.Disk] : left, []);
+            ImmutableArray<Disk> survivors = [.. layout.Owners.Where(responding.Contains)];
+            var replacement = living.MaxBy(
+                member => (member.AcceptsPartitions && member.Weight > 0, Planner.Rank(number, member.Disk.Node)));
+            return new Layout(step, survivors.IsEmpty ? [replacement.Disk] : survivors, []);
         }
     }
 
@@ -244,12 +244,12 @@ var own = parts.Layouts.Own;
     /// <param name="rows">
     /// Some of the backup's rows. Its first row has the table 0, and holds the backup's time.
     /// </param>
-    public string? RefuseBackup(IReadOnlyList<KeptRow> rows)
+    public string? RejectBackup(IReadOnlyList<KeptRow> rows)
     {
-        var awaited = parts.Tables.Placed.Select(table => parts.Layouts.Of(table.Created)?.AwaitedBackup ?? 0)
+        var awaited = services.Tables.Placed.Select(table => services.Layouts.Of(table.Created)?.AwaitedBackup ?? 0)
             .FirstOrDefault(ticks => ticks != 0);
         return awaited != 0 && rows.Any(
-            row => CopyKey.TableOf(row.Place) == 0 && !row.Record.SequenceEqual(BitConverter.GetBytes(awaited)))
+            row => StorageKeys.TableOf(row.StorageKey) == 0 && !row.Record.SequenceEqual(BitConverter.GetBytes(awaited)))
             ? "this is not the last file that the restore was given: that one was made at "
                 + $"{new DateTime(awaited, DateTimeKind.Utc):s}Z"
             : null;
@@ -262,45 +262,45 @@ var own = parts.Layouts.Own;
     /// <returns>How many rows were stored by a majority of their owners; null if any was not.</returns>
     public async Task<int?> LoadAsync(IReadOnlyList<KeptRow> rows, CancellationToken stop)
     {
-        var tables = parts.Tables.Placed.Where(table => parts.Layouts.Of(table.Created) is { IsLoading: true })
+        var tables = services.Tables.Placed.Where(table => services.Layouts.Of(table.Created) is { IsLoading: true })
             .ToDictionary(table => table.Created);
-        var wanted = rows.Where(row => tables.ContainsKey(CopyKey.TableOf(row.Place)))
-            .ToLookup(row => row.Place.Length == CopyKey.TableLength);
-        var spread = await Task.WhenAll(wanted[false].Select(async row =>
+        var byIsEndMarker = rows.Where(row => tables.ContainsKey(StorageKeys.TableOf(row.StorageKey)))
+            .ToLookup(row => row.StorageKey.Length == StorageKeys.PrefixLength);
+        var results = await Task.WhenAll(byIsEndMarker[false].Select(async row =>
         {
-            var table = tables[CopyKey.TableOf(row.Place)];
-            var place = Partitions.PlaceOf(table, row.Place.AsSpan(CopyKey.TableLength));
-            var write = CopyRequest.Write(place, row.Record, parts.Gossip.Facts.Generation);
-            var copy = await parts.Own.OpenAsync(table.Created).ConfigureAwait(false);
-            return await quorums.SpreadAsync(copy, write, default, read: null, stop).ConfigureAwait(false);
+            var table = tables[StorageKeys.TableOf(row.StorageKey)];
+            var storageKey = Partitions.StorageKeyOf(table, row.StorageKey.AsSpan(StorageKeys.PrefixLength));
+            var write = CopyRequest.Write(storageKey, row.Record, services.Gossip.State.Generation);
+            var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
+            return await quorums.WriteAsync(replica, write, default, read: null, stop).ConfigureAwait(false);
         })).ConfigureAwait(false);
-        var isDone = Array.TrueForAll(spread, one => one.IsReached);
-        foreach (var table in wanted[true].Select(row => tables[CopyKey.TableOf(row.Place)]))
+        var isDone = Array.TrueForAll(results, one => one.IsReached);
+        foreach (var table in byIsEndMarker[true].Select(row => tables[StorageKeys.TableOf(row.StorageKey)]))
         {
             isDone = isDone
                 && await ChangeAsync(table, (known, _) => known with { AwaitedBackup = 0 }, stop).ConfigureAwait(false);
         }
 
-        return isDone ? spread.Length : null;
+        return isDone ? results.Length : null;
     }
 
     private async Task<bool> ChangeAsync(
         Table table, Func<TableLayout, long, TableLayout> change, CancellationToken stop)
     {
-        var rows = parts.Layouts.Rows;
-        while (rows.Leads && rows.ReadLayouts().Find(row => row.Table == table.Created) is { } row)
+        var rows = services.Layouts.Rows;
+        while (rows.IsLeader && rows.ReadLayouts().Find(row => row.Table == table.Created) is { } row)
         {
-            parts.Layouts.Learn(table.Created, row.Value);
-            table = parts.Tables.Placed.FirstOrDefault(one => one.Created == table.Created) ?? table;
-            var known = parts.Layouts.Of(table.Created)!;
-            var step = known.NextVersion(parts.Options.Epoch);
+            services.Layouts.Learn(table.Created, row.Value);
+            table = services.Tables.Placed.FirstOrDefault(one => one.Created == table.Created) ?? table;
+            var known = services.Layouts.Of(table.Created)!;
+            var step = known.NextVersion(services.Options.Epoch);
             if (await rows.WriteAsync(table, row, change(known, step) with { Version = step }, stop)
                 .ConfigureAwait(false))
             {
                 return true;
             }
 
-            await Task.Delay(_pause, parts.Time, stop).ConfigureAwait(false);
+            await Task.Delay(_pause, services.Time, stop).ConfigureAwait(false);
         }
 
         return false;

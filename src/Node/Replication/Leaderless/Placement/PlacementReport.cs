@@ -37,12 +37,12 @@ internal sealed record PlacementReport(
     /// <summary>
     /// How many partitions have no majority among the reachable members. A moving one needs a majority of both sets.
     /// </summary>
-    public int CountUnavailable(IReadOnlySet<string> heard)
+    public int CountUnavailable(IReadOnlySet<string> reachable)
     {
-        return Layout.Partitions.Count(one => LacksMajority(one.Holders) || (one.IsMoving && LacksMajority(one.Next)));
+        return Layout.Partitions.Count(one => LacksMajority(one.Owners) || (one.IsMoving && LacksMajority(one.Next)));
 
-        bool LacksMajority(ImmutableArray<Disk> holders) =>
-            2 * holders.Count(disk => heard.Contains(disk.Node)) <= holders.Length;
+        bool LacksMajority(ImmutableArray<Disk> owners) =>
+            2 * owners.Count(disk => reachable.Contains(disk.Node)) <= owners.Length;
     }
 
     /// <summary>Builds a report from the log's state alone.</summary>
@@ -50,41 +50,41 @@ internal sealed record PlacementReport(
         Table table, TableLayout layout, PlacementSettings settings, ImmutableArray<string> nodes, int epoch)
     {
         var n = table.Definition.Leaderless!.N!.Value;
-        var members = nodes.Select(node => settings.CandidateOf(node) with { Takes = !settings.Of(node).IsFull })
+        var members = nodes.Select(node => settings.CandidateOf(node) with { AcceptsPartitions = !settings.Of(node).IsFull })
             .ToList();
         var planner = new Planner(members, n, table.Name);
 var all = layout.Partitions;
-        var plan = planner.Plan(all.Select(one => one.IsMoving ? one.Next : one.Holders));
+        var plan = planner.Plan(all.Select(one => one.IsMoving ? one.Next : one.Owners));
         var waiting = all.Where((one, at) => !one.IsMoving
-            && (!plan[at].ToHashSet().SetEquals(one.Holders) || one.Holders.Any(disk => disk.Id == 0))).Count();
+            && (!plan[at].ToHashSet().SetEquals(one.Owners) || one.Owners.Any(disk => disk.Id == 0))).Count();
         var shares = members.OrderBy(member => member.Disk.Node, StringComparer.Ordinal).Select(
             member => new MemberShare(
             member,
-            all.Count(one => one.Holders.Contains(member.Disk)),
-            all.Count(one => one.Fillers.Contains(member.Disk))));
-        var isHeld = settings.Holds(layout, epoch);
+            all.Count(one => one.Owners.Contains(member.Disk)),
+            all.Count(one => one.Fetchers.Contains(member.Disk))));
+        var awaitsResume = settings.AwaitsResume(layout, epoch);
 var warnings = new List<string>();
         if (layout.IsLoading)
         {
             warnings.Add("the restore left its rows out, so it rejects requests: run 'raftctl backup load FILE'");
         }
 
-        if (isHeld)
+        if (awaitsResume)
         {
             warnings.Add("moves wait since the recovery: let the other nodes join with their folder 'leaderless', "
                 + "and then run 'raftctl placement resume'");
         }
 
-        if (all.Count(one => Mover.Present(one.Holders, members).Count < one.Half) is > 0 and var lost)
+        if (all.Count(one => PartitionMover.Present(one.Owners, members).Count < one.MinOverlap) is > 0 and var lost)
         {
             warnings.Add(
                 $"{lost} partitions have lost most of their owners: bring those disks back, or continue with what "
                 + $"is left by 'raftctl table compare {table.Name} --accept-loss'");
         }
 
-        if (planner.Copies < n)
+        if (planner.Replicas < n)
         {
-            warnings.Add($"n is {n}, and only {planner.Copies} members have a weight, so a row has that many replicas");
+            warnings.Add($"n is {n}, and only {planner.Replicas} members have a weight, so a row has that many replicas");
         }
 
         if (waiting > 0 && members.Find(member => member is { Disk.Id: 0, Weight: > 0 }).Disk.Node is { } unmet)
@@ -96,9 +96,9 @@ var warnings = new List<string>();
             node => $"the disk of {node} is too small for its share, so it gets no more partitions: lower its weight, "
                 + "or give it more space and run 'raftctl placement resume'"));
         warnings.AddRange(WarnOfZones(planner, plan, members));
-        return new PlacementReport(table, layout, [.. shares], waiting, settings.IsPaused || isHeld, warnings)
+        return new PlacementReport(table, layout, [.. shares], waiting, settings.IsPaused || awaitsResume, warnings)
         {
-            Degraded = all.Count(one => Mover.Present(one.Holders, members).Count < one.Holders.Length),
+            Degraded = all.Count(one => PartitionMover.Present(one.Owners, members).Count < one.Owners.Length),
         };
     }
 
@@ -106,10 +106,10 @@ var warnings = new List<string>();
         Planner planner, ImmutableArray<Disk>[] plan, List<Candidate> members)
     {
         var zones = members.Where(member => member.Weight > 0).DistinctBy(member => member.Zone).Count();
-        if (planner.MostInZone > 1 && 2 * planner.MostInZone >= planner.Copies)
+        if (planner.MaxInZone > 1 && 2 * planner.MaxInZone >= planner.Replicas)
         {
             var among = zones == 1 ? "one zone" : $"{zones} zones";
-            yield return $"one zone has {planner.MostInZone} of a row's {planner.Copies} replicas, since the members "
+            yield return $"one zone has {planner.MaxInZone} of a row's {planner.Replicas} replicas, since the members "
                 + $"are in {among}: majorities fail when that zone does";
         }
 
@@ -117,11 +117,11 @@ var warnings = new List<string>();
         foreach (var member in members.Where(
             member => member.Weight > 0 && zones < members.Count(one => one.Weight > 0)))
         {
-            var held = plan.Count(holders => holders.Contains(member.Disk));
-            var fair = (double)plan.Length * planner.Copies * member.Weight / weights;
-            if (held > (1.2 * fair) + 2)
+            var owned = plan.Count(owners => owners.Contains(member.Disk));
+            var fair = (double)plan.Length * planner.Replicas * member.Weight / weights;
+            if (owned > (1.2 * fair) + 2)
             {
-                yield return $"the zones can't be balanced: {member.Disk.Node} holds {held} partitions where "
+                yield return $"the zones can't be balanced: {member.Disk.Node} holds {owned} partitions where "
                     + $"its weight calls for {Math.Round(fair)}, since its zone {member.Zone} has too little weight";
             }
         }

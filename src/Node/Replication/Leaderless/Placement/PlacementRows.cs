@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal interface IPlacementLog
 {
     /// <summary>Whether this node is the leader.</summary>
-    bool Leads { get; }
+    bool IsLeader { get; }
 
     /// <summary>The cluster's state version.</summary>
     int StateVersion { get; }
@@ -23,7 +23,7 @@ internal interface IPlacementLog
 internal sealed class PlacementLog(IConsensus consensus) : IPlacementLog
 {
     /// <inheritdoc/>
-    public bool Leads => consensus.Leadership.Role == Role.Leader;
+    public bool IsLeader => consensus.Leadership.Role == Role.Leader;
 
     /// <inheritdoc/>
     public int StateVersion => consensus.StateVersion;
@@ -47,7 +47,7 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
     private static readonly byte[] _settingsKey = "$members"u8.ToArray();
 
     /// <summary>Whether this node is the leader.</summary>
-    public bool Leads => log?.Leads == true;
+    public bool IsLeader => log?.IsLeader == true;
 
     /// <summary>The cluster's state version.</summary>
     public int StateVersion => log?.StateVersion ?? 0;
@@ -141,7 +141,7 @@ var found = new List<LayoutRow>();
             [.. required], [Condition.From(SystemTables.Placement, key, when)!], [change], []);
         return log is null
             ? new Proposal.NotLeader()
-            : await log.ProposeAsync(EntryCodec.EncodeTransactionOf(EntryFormats.OfPlacement, transaction), stop)
+            : await log.ProposeAsync(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfPlacement, transaction), stop)
                 .ConfigureAwait(false);
     }
 }

@@ -17,13 +17,13 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed record MemberPlace(ulong Disk = 0, string? Zone = null, int? Weight = null, bool IsLeaving = false)
 {
     /// <summary>The weight of a member that specifies none.</summary>
-    public const int UsualWeight = 100;
+    public const int DefaultWeight = 100;
 
     /// <summary>The greatest weight.</summary>
-    public const int MostWeight = 10_000;
+    public const int MaxWeight = 10_000;
 
     /// <summary>The oldest state version in which <see cref="IsFull"/> is written.</summary>
-    public const int FirstWithFull = 6;
+    public const int MinStateVersionForFull = 6;
 
     /// <summary>Whether the leader has found that no further partition fits on its disk.</summary>
     public bool IsFull { get; init; }
@@ -47,14 +47,14 @@ internal sealed record PlacementSettings(
     public MemberPlace Of(string node) => Members.GetValueOrDefault(node) ?? new MemberPlace();
 
     /// <summary>Returns a copy with new settings for a member.</summary>
-    public PlacementSettings With(string node, MemberPlace place) =>
-        this with { Members = Members.SetItem(node, place) };
+    public PlacementSettings With(string node, MemberPlace placement) =>
+        this with { Members = Members.SetItem(node, placement) };
 
     /// <summary>
     /// Returns a copy with the disks that a new layout names, but the leader has not recorded here yet.
     /// </summary>
     public PlacementSettings WithDisksOf(IEnumerable<Layout> layouts) => layouts
-        .SelectMany(layout => layout.Holders).Distinct()
+        .SelectMany(layout => layout.Owners).Distinct()
         .Where(disk => Of(disk.Node).Disk == 0)
         .Aggregate(this, (settings, disk) => settings.With(disk.Node, Of(disk.Node) with { Disk = disk.Id }));
 
@@ -62,11 +62,11 @@ internal sealed record PlacementSettings(
     /// Whether a layout is from before a recovery, so that its moves wait until an operator resumes them, once the
     /// other disks have joined.
     /// </summary>
-    public bool Holds(TableLayout layout, int epoch) => layout.Epoch < epoch && ResumedIn < epoch;
+    public bool AwaitsResume(TableLayout layout, int epoch) => layout.Epoch < epoch && ResumedIn < epoch;
 
     /// <summary>A member as the planner sees it.</summary>
     public Candidate CandidateOf(string node) =>
-        new(new Disk(node, Of(node).Disk), Of(node).Zone ?? node, Of(node).Weight ?? MemberPlace.UsualWeight);
+        new(new Disk(node, Of(node).Disk), Of(node).Zone ?? node, Of(node).Weight ?? MemberPlace.DefaultWeight);
 
     /// <summary>Writes them as JSON.</summary>
     public byte[] Encode() => JsonText.Write(json =>
@@ -75,14 +75,14 @@ internal sealed record PlacementSettings(
         json.WriteBoolean("paused", IsPaused);
         json.WriteNumber("resumedIn", ResumedIn);
         json.WriteStartObject("members");
-        foreach (var (node, place) in Members)
+        foreach (var (node, placement) in Members)
         {
             json.WriteStartObject(node);
-            json.WriteString("disk", place.Disk.ToString("x16", CultureInfo.InvariantCulture));
-            json.WriteString("zone", place.Zone);
-            json.WriteNumber("weight", place.Weight ?? -1);
-            json.WriteBoolean("leaving", place.IsLeaving);
-            if (place.IsFull)
+            json.WriteString("disk", placement.Disk.ToString("x16", CultureInfo.InvariantCulture));
+            json.WriteString("zone", placement.Zone);
+            json.WriteNumber("weight", placement.Weight ?? -1);
+            json.WriteBoolean("leaving", placement.IsLeaving);
+            if (placement.IsFull)
             {
                 json.WriteBoolean("full", true);
             }

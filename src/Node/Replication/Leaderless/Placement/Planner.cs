@@ -9,8 +9,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="Disk">Its current disk.</param>
 /// <param name="Zone">Its zone.</param>
 /// <param name="Weight">Its relative share; with 0 it owns nothing.</param>
-/// <param name="Takes">Whether it can accept more partitions now. One that can't keeps what it has.</param>
-internal readonly record struct Candidate(Disk Disk, string Zone, int Weight, bool Takes = true);
+/// <param name="AcceptsPartitions">Whether it can accept more partitions now. One that can't keeps what it has.</param>
+internal readonly record struct Candidate(Disk Disk, string Zone, int Weight, bool AcceptsPartitions = true);
 
 /// <summary>
 /// Computes which members should own each partition of a table. It keeps the current owners that still fit, fills the
@@ -19,13 +19,13 @@ internal readonly record struct Candidate(Disk Disk, string Zone, int Weight, bo
 /// </summary>
 internal sealed class Planner
 {
-    private readonly Candidate[] _able;
-    private readonly SortedSet<int>[] _held;
-    private readonly List<List<int>> _holders = [];
+    private readonly Candidate[] _members;
+    private readonly SortedSet<int>[] _partitionsOfMember;
+    private readonly List<List<int>> _owners = [];
     private readonly long _seed;
 
     /// <summary>
-    /// How many zones may have <see cref="MostInZone"/> replicas of a row, when all others have their share.
+    /// How many zones may have <see cref="MaxInZone"/> replicas of a row, when all others have their share.
     /// </summary>
     private readonly int _fullZones;
 
@@ -36,36 +36,36 @@ internal sealed class Planner
     public Planner(IEnumerable<Candidate> members, int n, string table)
     {
         _seed = unchecked((long)Rank(0, table));
-        _able = [.. members.Where(one => one.Weight > 0).OrderBy(one => one.Disk.Node, StringComparer.Ordinal)];
-        _held = Array.ConvertAll(_able, _ => new SortedSet<int>());
-        Copies = Math.Min(n, _able.Length);
-        var zones = _able.CountBy(member => member.Zone).Select(zone => zone.Value).ToList();
-        while (zones.Sum(size => Math.Min(MostInZone, size)) < Copies)
+        _members = [.. members.Where(one => one.Weight > 0).OrderBy(one => one.Disk.Node, StringComparer.Ordinal)];
+        _partitionsOfMember = Array.ConvertAll(_members, _ => new SortedSet<int>());
+        Replicas = Math.Min(n, _members.Length);
+        var zones = _members.CountBy(member => member.Zone).Select(zone => zone.Value).ToList();
+        while (zones.Sum(size => Math.Min(MaxInZone, size)) < Replicas)
         {
-            MostInZone++;
+            MaxInZone++;
         }
 
-        _fullZones = Copies - zones.Sum(size => Math.Min(MostInZone - 1, size));
+        _fullZones = Replicas - zones.Sum(size => Math.Min(MaxInZone - 1, size));
     }
 
     /// <summary>How many replicas a row gets: fewer than requested when too few members have a weight.</summary>
-    public int Copies { get; }
+    public int Replicas { get; }
 
     /// <summary>The maximum number of replicas of a row in one zone.</summary>
-    public int MostInZone { get; } = 1;
+    public int MaxInZone { get; } = 1;
 
-    private bool IsSparse => _holders.Count * Copies < _able.Length;
+    private bool IsSparse => _owners.Count * Replicas < _members.Length;
 
     /// <summary>A hash that orders a partition's preference for members, as in rendezvous hashing.</summary>
     public static ulong Rank(long partition, string node) =>
         XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(node), partition);
 
     /// <summary>Computes the plan.</summary>
-    /// <param name="present">The current owners of each partition.</param>
-    /// <returns>The owners of each partition; fewer than <see cref="Copies"/> where no accepting member fits.</returns>
-    public ImmutableArray<Disk>[] Plan(IEnumerable<ImmutableArray<Disk>> present)
+    /// <param name="current">The current owners of each partition.</param>
+    /// <returns>The owners of each partition; fewer than <see cref="Replicas"/> where no accepting member fits.</returns>
+    public ImmutableArray<Disk>[] Plan(IEnumerable<ImmutableArray<Disk>> current)
     {
-        Keep(present);
+        KeepCurrentOwners(current);
         FillGaps();
         while (MoveOne())
         {
@@ -73,23 +73,23 @@ internal sealed class Planner
             // first. So the loop can't oscillate.
         }
 
-        return [.. _holders.Select(holders => holders.Select(member => _able[member].Disk).ToImmutableArray())];
+        return [.. _owners.Select(owners => owners.Select(member => _members[member].Disk).ToImmutableArray())];
     }
 
-    private void Keep(IEnumerable<ImmutableArray<Disk>> present)
+    private void KeepCurrentOwners(IEnumerable<ImmutableArray<Disk>> current)
     {
-        var places = _able.Index().ToDictionary(one => one.Item.Disk.Node, one => one.Index, StringComparer.Ordinal);
-        foreach (var (partition, disks) in present.Index())
+        var indexes = _members.Index().ToDictionary(one => one.Item.Disk.Node, one => one.Index, StringComparer.Ordinal);
+        foreach (var (partition, disks) in current.Index())
         {
-            _holders.Add([]);
+            _owners.Add([]);
 
             // When there are too many owners, the least loaded stay.
-            var known = disks.Select(disk => places.GetValueOrDefault(disk.Node, -1)).Where(member => member >= 0);
-            foreach (var member in disks.Length > Copies ? [.. known.OrderBy(one => Load(one, 1))] : known.ToList())
+            var known = disks.Select(disk => indexes.GetValueOrDefault(disk.Node, -1)).Where(member => member >= 0);
+            foreach (var member in disks.Length > Replicas ? [.. known.OrderBy(one => Load(one, 1))] : known.ToList())
             {
-                if (_holders[partition].Count < Copies && Fits(member, partition))
+                if (_owners[partition].Count < Replicas && Fits(member, partition))
                 {
-                    Give(partition, member);
+                    Assign(partition, member);
                 }
             }
         }
@@ -97,36 +97,36 @@ internal sealed class Planner
 
     private void FillGaps()
     {
-        for (var partition = 0; partition < _holders.Count; partition++)
+        for (var partition = 0; partition < _owners.Count; partition++)
         {
-            while (_holders[partition].Count < Copies && LeastLoaded(partition) is >= 0 and var member)
+            while (_owners[partition].Count < Replicas && MinLoaded(partition) is >= 0 and var member)
             {
-                Give(partition, member);
+                Assign(partition, member);
             }
         }
     }
 
-    private int LeastLoaded(int partition) => Enumerable.Range(0, _able.Length)
-        .Where(member => _able[member].Takes && Fits(member, partition))
+    private int MinLoaded(int partition) => Enumerable.Range(0, _members.Length)
+        .Where(member => _members[member].AcceptsPartitions && Fits(member, partition))
         .OrderBy(member => (Load(member, 1), RankOf(member, partition)))
         .FirstOrDefault(-1);
 
     private bool MoveOne()
     {
-        var members = Enumerable.Range(0, _able.Length).ToList();
-        var takers = members.Where(member => _able[member].Takes).OrderBy(member => Load(member, 1)).ToList();
+        var members = Enumerable.Range(0, _members.Length).ToList();
+        var receivers = members.Where(member => _members[member].AcceptsPartitions).OrderBy(member => Load(member, 1)).ToList();
         foreach (var giver in members.OrderByDescending(member => Load(member)))
         {
-            foreach (var taker in takers.Where(taker => IsBetter(taker, giver)))
+            foreach (var receiver in receivers.Where(receiver => IsBetter(receiver, giver)))
             {
-                var partition = _held[giver].Where(one => Fits(taker, one, without: giver))
-                    .OrderBy(one => RankOf(taker, one))
+                var partition = _partitionsOfMember[giver].Where(one => Fits(receiver, one, without: giver))
+                    .OrderBy(one => RankOf(receiver, one))
                     .FirstOrDefault(-1);
                 if (partition >= 0)
                 {
-                    _holders[partition][_holders[partition].IndexOf(giver)] = taker;
-                    _held[giver].Remove(partition);
-                    _held[taker].Add(partition);
+                    _owners[partition][_owners[partition].IndexOf(giver)] = receiver;
+                    _partitionsOfMember[giver].Remove(partition);
+                    _partitionsOfMember[receiver].Add(partition);
                     return true;
                 }
             }
@@ -139,19 +139,19 @@ internal sealed class Planner
     /// Whether moving a replica improves the balance. In a table with fewer replicas than members, rank breaks ties, so
     /// that a new member gets its share of such tables.
     /// </summary>
-    private bool IsBetter(int taker, int giver) => Load(taker, 1) < Load(giver)
-        || (IsSparse && _held[taker].Count == 0 && Load(taker, 1) <= Load(giver) && RankOf(taker, 0) < RankOf(giver, 0));
+    private bool IsBetter(int receiver, int giver) => Load(receiver, 1) < Load(giver)
+        || (IsSparse && _partitionsOfMember[receiver].Count == 0 && Load(receiver, 1) <= Load(giver) && RankOf(receiver, 0) < RankOf(giver, 0));
 
     private ulong RankOf(int member, int partition) =>
-        Rank(unchecked(_seed + (IsSparse ? 0 : partition)), _able[member].Disk.Node);
+        Rank(unchecked(_seed + (IsSparse ? 0 : partition)), _members[member].Disk.Node);
 
-    private void Give(int partition, int member)
+    private void Assign(int partition, int member)
     {
         Invariant.Holds(
-            _holders[partition].Count < Copies && !_holders[partition].Contains(member),
+            _owners[partition].Count < Replicas && !_owners[partition].Contains(member),
             "a partition has at most n holders, and each is another member");
-        _holders[partition].Add(member);
-        _held[member].Add(partition);
+        _owners[partition].Add(member);
+        _partitionsOfMember[member].Add(partition);
     }
 
     /// <summary>
@@ -159,20 +159,20 @@ internal sealed class Planner
     /// </summary>
     private bool Fits(int member, int partition, int without = -1)
     {
-        if (_holders[partition].Contains(member))
+        if (_owners[partition].Contains(member))
         {
             return false;
         }
 
-        var zones = _holders[partition].Where(other => other != without).Select(other => _able[other].Zone);
-        var inZone = 1 + zones.Count(zone => zone == _able[member].Zone);
-        if (inZone != MostInZone || MostInZone == 1)
+        var zones = _owners[partition].Where(other => other != without).Select(other => _members[other].Zone);
+        var inZone = 1 + zones.Count(zone => zone == _members[member].Zone);
+        if (inZone != MaxInZone || MaxInZone == 1)
         {
-            return inZone <= MostInZone;
+            return inZone <= MaxInZone;
         }
 
-        return zones.CountBy(zone => zone).Count(zone => zone.Value == MostInZone) < _fullZones;
+        return zones.CountBy(zone => zone).Count(zone => zone.Value == MaxInZone) < _fullZones;
     }
 
-    private double Load(int member, int more = 0) => (double)(_held[member].Count + more) / _able[member].Weight;
+    private double Load(int member, int more = 0) => (double)(_partitionsOfMember[member].Count + more) / _members[member].Weight;
 }

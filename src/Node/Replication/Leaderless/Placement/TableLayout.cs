@@ -24,14 +24,14 @@ internal sealed record TableLayout(long Version, ImmutableArray<Layout> Partitio
     /// The greatest number of owners that a partition has or is about to have. A <c>with</c> expression does not update
     /// it.
     /// </summary>
-    public int MostCopies { get; } = Partitions.Max(layout => Math.Max(layout.Holders.Length, layout.Next.Length));
+    public int MaxReplicas { get; } = Partitions.Max(layout => Math.Max(layout.Owners.Length, layout.Next.Length));
 
     /// <summary>The epoch in which it was made.</summary>
     public int Epoch => (int)(Version >> CountBits);
 
     /// <summary>The first layout of an epoch.</summary>
-    public static TableLayout First(int epoch, IEnumerable<ImmutableArray<Disk>> holders) =>
-        new(FirstOf(epoch), [.. holders.Select(disks => new Layout(FirstOf(epoch), disks, []))]);
+    public static TableLayout First(int epoch, IEnumerable<ImmutableArray<Disk>> owners) =>
+        new(FirstOf(epoch), [.. owners.Select(disks => new Layout(FirstOf(epoch), disks, []))]);
 
     /// <summary>The version of what <see cref="Encode"/> wrote.</summary>
     public static long VersionOf(ReadOnlySpan<byte> encoded) => BitConverter.ToInt64(encoded[1..]);
@@ -62,7 +62,7 @@ internal sealed record TableLayout(long Version, ImmutableArray<Layout> Partitio
         foreach (var layout in Partitions)
         {
             writer.Write7BitEncodedInt64(Version - layout.Step);
-            Write(layout.Holders);
+            Write(layout.Owners);
             Write(layout.Next);
         }
 

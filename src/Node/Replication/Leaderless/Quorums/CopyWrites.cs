@@ -4,20 +4,20 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Computes a row's new record. It runs on the replica's writer, so no other write comes between its read and its
 /// write.
 /// </summary>
-/// <param name="kept">The stored record; empty if there is none.</param>
-/// <returns>The new record, or <paramref name="kept"/> itself when nothing changes.</returns>
-internal delegate ReadOnlyMemory<byte> RecordChange(ReadOnlyMemory<byte> kept);
+/// <param name="stored">The stored record; empty if there is none.</param>
+/// <returns>The new record, or <paramref name="stored"/> itself when nothing changes.</returns>
+internal delegate ReadOnlyMemory<byte> RecordChange(ReadOnlyMemory<byte> stored);
 
 /// <summary>A change of one row in this node's replica.</summary>
-/// <param name="Place">The row's storage key.</param>
+/// <param name="StorageKey">The row's storage key.</param>
 /// <param name="Change">Computes its new record.</param>
-internal readonly record struct CopyWrite(byte[] Place, RecordChange Change);
+internal readonly record struct CopyWrite(byte[] StorageKey, RecordChange Change);
 
 /// <summary>A batch of changes for the replica's writer, with one completion.</summary>
 /// <param name="Writes">The changes of rows.</param>
-/// <param name="Ended">
+/// <param name="OnCompleted">
 /// Called on the writer's thread with whether they are on disk, which is false if the node is stopping.
 /// </param>
 /// <param name="Results">Receives the new records; null if they are not needed.</param>
-/// <param name="Alone">An action on the replica itself, which runs between two batches of rows; null for none.</param>
-internal readonly record struct CopyWrites(IReadOnlyList<CopyWrite> Writes, Action<bool> Ended, ReadOnlyMemory<byte>[]? Results = null, Action? Alone = null);
+/// <param name="ExclusiveAction">An action on the replica itself, which runs between two batches of rows; null for none.</param>
+internal readonly record struct CopyWrites(IReadOnlyList<CopyWrite> Writes, Action<bool> OnCompleted, ReadOnlyMemory<byte>[]? Results = null, Action? ExclusiveAction = null);

@@ -15,23 +15,23 @@ internal static class ExpiryMove
     /// <param name="ttlMs">The new TTL, from now; 0 for no expiry.</param>
     /// <param name="clock">Assigns timestamps.</param>
     /// <param name="now">A time at which the row is live.</param>
-    public static byte[] Make(ConflictRule rule, RowVersions row, long ttlMs, CopyClock clock, long now)
+    public static byte[] BuildRecord(ConflictRule rule, RowVersions row, long ttlMs, ReplicaClock clock, long now)
     {
         if (row.Merged is { } merged)
         {
-            return CopyRecord.Encode(RowVersions.Of(MergedCopy.Change(MergedCopy.At(merged, now), Move)));
+            return ReplicaRecord.Encode(RowVersions.Of(MergedRowExpiry.MapHeads(MergedRowExpiry.At(merged, now), Move)));
         }
 
         var moved = row.Versions.Select(version => Tombstones.IsLive(version, now)
             ? version with { Content = Move(version.Stamp, CopyValue.Read(version.Content)).Encode() }
             : version);
         return rule == ConflictRule.Newest
-            ? CopyRecord.Encode(moved.First())
-            : CopyRecord.Encode(RowVersions.Of(row.Seen, moved));
+            ? ReplicaRecord.Encode(moved.First())
+            : ReplicaRecord.Encode(RowVersions.Of(row.Seen, moved));
 
         CopyValue Move(Stamp stamp, CopyValue content) =>
-            content.Until(
+            content.WithExpiry(
                 ttlMs == 0 ? null : now + (1000 * ttlMs), stamp.Time) with
-            { Moved = clock.Next(Math.Max(content.Moved, stamp.Time)) };
+            { ExpiryChangedAt = clock.Next(Math.Max(content.ExpiryChangedAt, stamp.Time)) };
     }
 }

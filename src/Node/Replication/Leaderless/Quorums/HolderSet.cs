@@ -12,10 +12,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// A version number that rises when the set changes. A response counts only for the step under which it was requested.
 /// </param>
 /// <param name="Nodes">Their names.</param>
-/// <param name="Own">This node's index among them; -1 when it is none of them.</param>
+/// <param name="LocalIndex">This node's index among them; -1 when it is none of them.</param>
 /// <param name="Current">The mask of those that own the partition now.</param>
 /// <param name="Next">The mask of those that own it after its move; 0 when it is not moving.</param>
-internal sealed record HolderSet(long Step, ImmutableArray<string> Nodes, int Own, ulong Current, ulong Next = 0)
+internal sealed record HolderSet(long Step, ImmutableArray<string> Nodes, int LocalIndex, ulong Current, ulong Next = 0)
 {
     /// <summary>The disk id that each node must respond with; default when any disk counts.</summary>
     public ImmutableArray<ulong> Disks { get; init; }
@@ -24,20 +24,20 @@ internal sealed record HolderSet(long Step, ImmutableArray<string> Nodes, int Ow
     public bool IsPlaced => !Disks.IsDefault;
 
     /// <summary>How many replicas a row has now.</summary>
-    public int Copies => BitOperations.PopCount(Current);
+    public int Replicas => BitOperations.PopCount(Current);
 
     /// <summary>The size of a majority of them.</summary>
-    public int Majority => (Copies / 2) + 1;
+    public int Majority => (Replicas / 2) + 1;
 
     /// <summary>The replica set of a table that all voters store.</summary>
     public static HolderSet Of(CopyHolders members) =>
-        new(members.Configuration, members.Nodes, members.Own, First(members.Nodes.Length));
+        new(members.Configuration, members.Nodes, members.LocalIndex, MaskOfFirst(members.Nodes.Length));
 
     /// <summary>The mask of the first <paramref name="count"/> nodes.</summary>
-    public static ulong First(int count) => count == 0 ? 0 : ulong.MaxValue >> (64 - count);
+    public static ulong MaskOfFirst(int count) => count == 0 ? 0 : ulong.MaxValue >> (64 - count);
 
     /// <summary>Whether a response comes from the disk that the layout names.</summary>
-    public bool IsFrom(int copy, in CopyAnswer answer)
+    public bool IsFromExpectedDisk(int replicaIndex, in CopyAnswer response)
     {
 #if CHAOS
         if (StateMachine.Mutant.Is(StateMachine.PlacementMutants.DiskByName))
@@ -45,6 +45,6 @@ internal sealed record HolderSet(long Step, ImmutableArray<string> Nodes, int Ow
             return true;
         }
 #endif
-        return !IsPlaced || Disks[copy] == answer.Disk;
+        return !IsPlaced || Disks[replicaIndex] == response.Disk;
     }
 }

@@ -8,72 +8,72 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <content>The checks that reject a write after its read phase.</content>
 internal sealed partial class LeaderlessRows
 {
-    private RowOutcome.Superseded? RefuseSuperseded(QuorumRecords gathered, RowOptions options) =>
-        gathered.IsSuperseded || (options.Attempt is { } attempt && parts.Own.Attempts.IsSuperseded(attempt))
+    private RowOutcome.Superseded? RejectSuperseded(QuorumRecords records, RowOptions options) =>
+        records.IsSuperseded || (options.Attempt is { } attempt && services.Local.Attempts.IsSuperseded(attempt))
             ? new RowOutcome.Superseded()
             : null;
 
-    private RowOutcome.NotRepeated RefuseRepeat(TableDefinition table, Repetition repetition, RowVersions row) =>
-        new(table.Conflicts == ConflictRule.Newest && repetition.IsOvertaken(row, parts.Clock.Now));
+    private RowOutcome.NotRepeated RejectRetry(TableDefinition table, Repetition retry, RowVersions row) =>
+        new(table.Conflicts == ConflictRule.Newest && retry.IsOvertaken(row, services.Clock.Now));
 
-    private RowOutcome? Refuse(in VersionedWrite write, RowVersions row, QuorumRecords gathered, int live)
+    private RowOutcome? CheckWrite(in VersionedWrite write, RowVersions row, QuorumRecords records, int live)
     {
-        if (!write.Wanted.IsDelete && parts.Options.IsDiskLow())
+        if (!write.Request.IsDelete && services.Options.IsDiskLow())
         {
             return new RowOutcome.DiskLow();
         }
 
-        if (write.Wanted.Abandoned.IsCancellationRequested)
+        if (write.Request.Abandoned.IsCancellationRequested)
         {
             return new RowOutcome.NotRepeated();
         }
 
-        if (MayUndo(write.Wanted, row, gathered.Merged.Span))
+        if (MayUndo(write.Request, row, records.Merged.Span))
         {
-            return RefuseRepeat(write.Table, write.Wanted.Repetition!, row);
+            return RejectRetry(write.Table, write.Request.Retry!, row);
         }
 
         if (write.Replaced is not { } seen)
         {
             // One of the open versions may come from an earlier attempt of this write, and then "nothing was done"
             // would be wrong.
-            return live > 1 && (write.Wanted.IsDelete || write.Table.Conflicts == ConflictRule.Prompt)
-                && !write.MayFollowItself(isThere: true, hasChanged: false)
+            return live > 1 && (write.Request.IsDelete || write.Table.Conflicts == ConflictRule.Prompt)
+                && !write.MayRepeatEarlierAttempt(exists: true, hasChanged: false)
                 ? new RowOutcome.ConflictOpen(live)
                 : null;
         }
 
         // A context from the far future would replace writes that have not happened yet.
         if (Tombstones.Latest(seen) is var latest && latest > Tombstones.Latest(row.Seen)
-            && parts.Clock.IsFarAhead(latest))
+            && services.Clock.IsFarAhead(latest))
         {
             return new RowOutcome.WrongContext();
         }
 
-        return IsBehind(row, write.Read) ? new RowOutcome.BehindContext() : null;
+        return IsBehindContext(row, write.Read) ? new RowOutcome.BehindContext() : null;
     }
 
     /// <summary>
     /// Whether the client's context covers writes of a merged row that were not read now, and that are too recent to be
     /// forgotten tombstones.
     /// </summary>
-    private bool IsBehind(RowVersions row, ReadContext? read) => read is not null && !row.Seen.Covers(read.Seen)
-        && Tombstones.Latest(read.Seen) > parts.Gossip.Facts.Floor;
+    private bool IsBehindContext(RowVersions row, ReadContext? read) => read is not null && !row.Seen.Covers(read.Seen)
+        && Tombstones.Latest(read.Seen) > services.Gossip.State.TimestampFloor;
 
     /// <summary>
     /// Whether a retry could undo a write that followed its first attempt. It can't if the row already has the
     /// requested state.
     /// </summary>
-    private bool MayUndo(WantedWrite wanted, RowVersions row, ReadOnlySpan<byte> record)
+    private bool MayUndo(WantedWrite requested, RowVersions row, ReadOnlySpan<byte> record)
     {
-        if (wanted.Repetition?.MayBeOvertaken(row, record, parts.Clock, parts.Gossip.Facts.Floor) != true)
+        if (requested.Retry?.MayBeOvertaken(row, record, services.Clock, services.Gossip.State.TimestampFloor) != true)
         {
             return false;
         }
 
-        var live = ShownRow.Live(row, parts.Clock.Now);
-        return wanted.Value is { } value
+        var live = ShownRow.Live(row, services.Clock.Now);
+        return requested.Value is { } value
             ? live is not [var only] || !only.Value.Span.SequenceEqual(value.Span)
-            : !wanted.IsDelete || live.Count > 0;
+            : !requested.IsDelete || live.Count > 0;
     }
 }

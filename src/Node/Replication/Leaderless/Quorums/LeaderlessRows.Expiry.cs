@@ -11,57 +11,57 @@ internal sealed partial class LeaderlessRows
     /// <param name="key">Its key.</param>
     /// <param name="ttlMs">The new TTL, from now; 0 for no expiry.</param>
     /// <param name="options">The quorum options.</param>
-    /// <param name="repetition">What the client reports about earlier attempts; null if it reports nothing.</param>
+    /// <param name="retry">What the client reports about earlier attempts; null if it reports nothing.</param>
     /// <param name="cancellation">Cancels the wait.</param>
     public async ValueTask<RowOutcome> MoveExpiryAsync(
-        Table table, byte[] key, long ttlMs, RowOptions options, Repetition? repetition,
+        Table table, byte[] key, long ttlMs, RowOptions options, Repetition? retry,
         CancellationToken cancellation)
     {
-        var arrivedAt = parts.Time.GetTimestamp();
-        var place = Partitions.PlaceOf(table, key);
-var copy = await parts.OpenAsync(table, cancellation).ConfigureAwait(false);
-        if ((parts.Check(table, options)
-            ?? (parts.Options.IsDiskLow() ? new RowOutcome.DiskLow() : null)) is { } wrong)
+        var arrivedAt = services.Time.GetTimestamp();
+        var storageKey = Partitions.StorageKeyOf(table, key);
+var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
+        if ((services.Check(table, options)
+            ?? (services.Options.IsDiskLow() ? new RowOutcome.DiskLow() : null)) is { } invalid)
         {
-            return parts.Measures.Count(wrong);
+            return services.Metrics.Count(invalid);
         }
 
-        options = options.In(table);
-        repetition = await _repeats.RunAsync(table.Name, place, repetition, options, arrivedAt, cancellation)
+        options = options.WithDefaultsOf(table);
+        retry = await _retries.RunAsync(table.Name, storageKey, retry, options, arrivedAt, cancellation)
             .ConfigureAwait(false);
-        using var share = new RecordReservation(parts.Memory, table.Definition.Conflicts, copy.LengthOf(place));
-        if (await GatherAsync(copy, place, options, isWrite: true, share, cancellation).ConfigureAwait(false)
-            is not { } gathered)
+        using var reservation = new RecordReservation(services.Memory, table.Definition.Conflicts, replica.LengthOf(storageKey));
+        if (await ReadQuorumAsync(replica, storageKey, options, isWrite: true, reservation, cancellation).ConfigureAwait(false)
+            is not { } records)
         {
-            return parts.Measures.Count(new RowOutcome.Busy());
+            return services.Metrics.Count(new RowOutcome.Busy());
         }
 
-        var row = parts.Measures.Read(gathered.Merged);
-var now = parts.Clock.Now;
-        var refusal = parts.RefuseDropped(table) ?? RefuseSuperseded(gathered, options);
-        refusal ??= TooFewToWrite(gathered, options);
-        if (refusal is not null)
+        var row = services.Metrics.Read(records.Merged);
+var now = services.Clock.Now;
+        var rejection = services.RejectIfDropped(table) ?? RejectSuperseded(records, options);
+        rejection ??= TooFewToWrite(records, options);
+        if (rejection is not null)
         {
-            return parts.Measures.Count(refusal);
+            return services.Metrics.Count(rejection);
         }
 
         if (row is null || ShownRow.Live(row, now).Count == 0)
         {
             var missing = row is null ? (RowOutcome)new RowOutcome.Unreadable() : new RowOutcome.Absent();
-            return parts.Measures.Count(
-                await RepairAsync(copy, place, gathered, cancellation).ConfigureAwait(false) ?? missing);
+            return services.Metrics.Count(
+                await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false) ?? missing);
         }
 
-        if (repetition?.MayBeOvertaken(row, gathered.Merged.Span, parts.Clock, parts.Gossip.Facts.Floor) == true)
+        if (retry?.MayBeOvertaken(row, records.Merged.Span, services.Clock, services.Gossip.State.TimestampFloor) == true)
         {
-            return parts.Measures.Count(RefuseRepeat(table.Definition, repetition, row));
+            return services.Metrics.Count(RejectRetry(table.Definition, retry, row));
         }
 
-        var record = ExpiryMove.Make(table.Definition.Conflicts, row, ttlMs, parts.Clock, now);
-        var (unconfirmed, copies, isEnough) = await SpreadAsync(table, place, record, gathered, options, cancellation)
+        var record = ExpiryMove.BuildRecord(table.Definition.Conflicts, row, ttlMs, services.Clock, now);
+        var (unconfirmed, replicas, isEnough) = await WriteQuorumAsync(table, storageKey, record, records, options, cancellation)
             .ConfigureAwait(false);
-        var moved = ShownRow.Live(CopyRecord.Read(record), now)[0];
-        return parts.Measures.Count(
-            unconfirmed ?? new RowOutcome.Written(moved, copies, isEnough, Context: null) { IsMove = true });
+        var moved = ShownRow.Live(ReplicaRecord.Read(record), now)[0];
+        return services.Metrics.Count(
+            unconfirmed ?? new RowOutcome.Written(moved, replicas, isEnough, Context: null) { IsExpiryChange = true });
     }
 }

@@ -15,63 +15,63 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, Stamp stamp)
 {
     /// <summary>Builds the row's new record, or a rejection.</summary>
-    public Stamped Make()
+    public Stamped Build()
     {
-        var wanted = write.Wanted;
+        var requested = write.Request;
 var forms = write.Table.Forms;
-        var row = MergedCopy.At(known.Merged ?? MergedRow.None, write.Clock.Now);
-        if (MayFollowItself(row))
+        var row = MergedRowExpiry.At(known.Merged ?? MergedRow.None, write.Clock.Now);
+        if (MayRepeatEarlierAttempt(row))
         {
             return new Stamped(new RowOutcome.NotRepeated());
         }
 
-        if (wanted.IsDelete)
+        if (requested.IsDelete)
         {
             // In the format without branches, a concurrent update that survives the delete uses this head (its version
             // and expiry).
-            var left = row.Remove(stamp, write.Read?.Seen, new CopyValue(0, 1, 0, default).Encode(), wanted.MayBranch);
-            return Keep(left, new RowVersion(stamp, IsDelete: true, default)) with { Others = left.IsThere ? 1 : 0 };
+            var remaining = row.Remove(stamp, write.Read?.Seen, new CopyValue(0, 1, 0, default).Encode(), requested.MayBranch);
+            return Encode(remaining, new RowVersion(stamp, IsDelete: true, default)) with { OtherVersions = remaining.Exists ? 1 : 0 };
         }
 
-        if (Refuse(row) is { } refusal)
+        if (Check(row) is { } rejection)
         {
-            return new Stamped(refusal);
+            return new Stamped(rejection);
         }
 
         var edit = new MergedEdit(row, stamp, forms) { AssignsSums = AssignsSums };
-        if (wanted.Value is { } value)
+        if (requested.Value is { } value)
         {
             edit.Put(value, write.Read);
         }
-        else if (!row.IsThere)
+        else if (!row.Exists)
         {
-            edit.Begin(wanted.Defaults!.Value);
+            edit.CreateFromDefaults(requested.Defaults!.Value);
         }
 
-        var sums = wanted.Steps?.Select(step => Take(edit, step)).ToList();
+        var sums = requested.Steps?.Select(step => ApplyStep(edit, step)).ToList();
         if (edit.HasOverflowed)
         {
             return new Stamped(new RowOutcome.SumTooLong());
         }
 
-        var before = row.IsThere ? MergedCopy.VersionOf(row) : null;
+        var before = row.Exists ? MergedRowExpiry.VersionOf(row) : null;
         var head = write.HeadAfter(before, stamp);
-        if (before is not null && wanted is { Steps: not null, TtlMs: null, MayBranch: true })
+        if (before is not null && requested is { Steps: not null, TtlMs: null, MayBranch: true })
         {
             // The patch only inherits the expiry, so a concurrent change of the expiry must still win.
-            head = head with { Moved = MergedCopy.ExpiryStatedAt(row) };
+            head = head with { ExpiryChangedAt = MergedRowExpiry.ExpirySetAt(row) };
         }
 
-        var written = edit.End(head.Encode(), wanted.MayBranch);
-        if (written.ItemCount > Math.Max(write.MostItems, row.IsThere ? row.ItemCount : 0))
+        var written = edit.End(head.Encode(), requested.MayBranch);
+        if (written.ItemCount > Math.Max(write.MaxItems, row.Exists ? row.ItemCount : 0))
         {
-            return new Stamped(new RowOutcome.TooManyItems(write.MostItems));
+            return new Stamped(new RowOutcome.TooManyItems(write.MaxItems));
         }
 
-        var version = MergedCopy.VersionOf(written);
-        return LengthOf(version) > Math.Max(wanted.LongestValue, before is null ? 0 : LengthOf(before))
+        var version = MergedRowExpiry.VersionOf(written);
+        return LengthOf(version) > Math.Max(requested.MaxValueLength, before is null ? 0 : LengthOf(before))
             ? new Stamped(new RowOutcome.TooLarge())
-            : Keep(written, version) with { Sums = sums };
+            : Encode(written, version) with { Sums = sums };
     }
 
     /// <summary>
@@ -79,13 +79,13 @@ var forms = write.Table.Forms;
     /// and without a context, regardless of concurrent writers. It also holds for one that may be sent twice, because
     /// its attempts may reach replicas that don't know of each other.
     /// </summary>
-    private bool AssignsSums => IsUnsurePut || (write.HasMajority && write.Read is null);
+    private bool AssignsSums => IsPossiblyRetriedPut || (write.HasMajority && write.Read is null);
 
-    private bool IsUnsurePut => write.Wanted is { Repetition.Kind: RepeatKind.Maybe, Value: not null };
+    private bool IsPossiblyRetriedPut => write.Request is { Retry.Kind: RetryKind.Maybe, Value: not null };
 
     private static int LengthOf(RowVersion version) => CopyValue.Read(version.Content).Value.Length;
 
-    private static ReadOnlyMemory<byte> Take(MergedEdit edit, RowStep step)
+    private static ReadOnlyMemory<byte> ApplyStep(MergedEdit edit, RowStep step)
     {
         switch (step.Kind)
         {
@@ -109,50 +109,50 @@ var forms = write.Table.Forms;
     /// Whether an earlier attempt of this write may have been applied. A context names only the writes that keep a row
     /// alive, so that of a missing row is empty.
     /// </summary>
-    private bool MayFollowItself(MergedRow row) => write.MayFollowItself(
-        row.IsThere, hasChanged: row.IsThere ? write.Read?.HasSeen(row) == false : write.Read?.Seen.Origins.Length > 0);
+    private bool MayRepeatEarlierAttempt(MergedRow row) => write.MayRepeatEarlierAttempt(
+        row.Exists, hasChanged: row.Exists ? write.Read?.HasSeen(row) == false : write.Read?.Seen.Origins.Length > 0);
 
-    private RowOutcome? Refuse(MergedRow row)
+    private RowOutcome? Check(MergedRow row)
     {
-        var wanted = write.Wanted;
+        var requested = write.Request;
         var hasSums = write.Table.Forms.Values.Any(static form => form.Rule == ColumnRule.Sum);
-        if (wanted.Repetition is { MayBeRepeat: true } && hasSums
-            && (!AssignsSums || wanted.Steps?.Any(static step => step.Kind == StepKind.Add) == true))
+        if (requested.Retry is { MayBeRetry: true } && hasSums
+            && (!AssignsSums || requested.Steps?.Any(static step => step.Kind == StepKind.Add) == true))
         {
             return new RowOutcome.NotRepeated();
         }
 
-        if (!row.IsThere && wanted is { Steps: not null, Defaults: null })
+        if (!row.Exists && requested is { Steps: not null, Defaults: null })
         {
             return new RowOutcome.Absent();
         }
 
         // Reject before building the row, which would already use the memory. The input may repeat elements, hence the
         // factor of two.
-        if (StatesMoreThan(2L * Math.Max(write.MostItems, row.IsThere ? row.ItemCount : 0)))
+        if (HasMoreItemsThan(2L * Math.Max(write.MaxItems, row.Exists ? row.ItemCount : 0)))
         {
-            return new RowOutcome.TooManyItems(write.MostItems);
+            return new RowOutcome.TooManyItems(write.MaxItems);
         }
 
         return write.Read?.Fits(row, write.Table.Forms) == false ? new RowOutcome.StaleContext() : null;
     }
 
-    private bool StatesMoreThan(long most)
+    private bool HasMoreItemsThan(long max)
     {
-        var wanted = write.Wanted;
-var stated = 0L;
-        stated += wanted.Value is { } value && value.Length > most ? SharedLimits.Count(write.Table, value) : 0;
-        foreach (var step in wanted.Steps ?? [])
+        var requested = write.Request;
+var items = 0L;
+        items += requested.Value is { } value && value.Length > max ? SharedLimits.Count(write.Table, value) : 0;
+        foreach (var step in requested.Steps ?? [])
         {
             var isPatch = step.Kind is not (StepKind.Add or StepKind.AddElement or StepKind.RemoveElement);
-            stated += isPatch ? SharedLimits.Count(write.Table, step.Json) : 1;
+            items += isPatch ? SharedLimits.Count(write.Table, step.Json) : 1;
         }
 
-        return stated > most;
+        return items > max;
     }
 
-    private Stamped Keep(MergedRow row, RowVersion version) =>
-        CopyRecord.EncodeWithinLimits(RowVersions.Of(row), known, version.IsDelete) is { } record
+    private Stamped Encode(MergedRow row, RowVersion version) =>
+        ReplicaRecord.EncodeWithinLimits(RowVersions.Of(row), known, version.IsDelete) is { } record
         ? new Stamped(null, version, record)
         : new Stamped(new RowOutcome.TooLarge());
 }

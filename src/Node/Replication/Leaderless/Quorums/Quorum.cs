@@ -6,40 +6,40 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// How many of a partition's replicas one request must reach. While the partition moves, it needs a quorum among both
 /// the current and the next owners. Sets of replicas are bit masks, as in <see cref="HolderSet"/>.
 /// </summary>
-/// <param name="All">The partition's replica set.</param>
+/// <param name="ReplicaSet">The partition's replica set.</param>
 /// <param name="Needed">How many of the current owners must respond.</param>
 /// <param name="NeededNext">How many of the next owners must respond, while the partition moves.</param>
 /// <param name="IsSloppy">Whether one is enough when the others seem down.</param>
-internal readonly record struct Quorum(HolderSet All, int Needed, int NeededNext, bool IsSloppy)
+internal readonly record struct Quorum(HolderSet ReplicaSet, int Needed, int NeededNext, bool IsSloppy)
 {
     /// <summary>Returns a copy that needs no more than a majority of each set.</summary>
     public Quorum AtMostMajority => this with
     {
-        Needed = Math.Min(Needed, All.Majority),
-        NeededNext = Math.Min(NeededNext, (BitOperations.PopCount(All.Next) / 2) + 1),
+        Needed = Math.Min(Needed, ReplicaSet.Majority),
+        NeededNext = Math.Min(NeededNext, (BitOperations.PopCount(ReplicaSet.Next) / 2) + 1),
     };
 
     /// <summary>
     /// How many of the given replicas count. The result stays below <see cref="Needed"/> while the next owners lack
     /// their quorum.
     /// </summary>
-    public int Count(ulong copies)
+    public int Count(ulong mask)
     {
-        var current = BitOperations.PopCount(copies & All.Current);
-        var lacking = NeededNext - BitOperations.PopCount(copies & All.Next);
+        var current = BitOperations.PopCount(mask & ReplicaSet.Current);
+        var lacking = NeededNext - BitOperations.PopCount(mask & ReplicaSet.Next);
         return lacking > 0 ? Math.Max(0, Math.Min(current, Needed - lacking)) : current;
     }
 
     /// <summary>Whether the given replicas form the quorum.</summary>
-    public bool IsReachedBy(ulong copies) => Count(copies) >= Needed;
+    public bool IsReachedBy(ulong mask) => Count(mask) >= Needed;
 
     /// <summary>Whether this many responses are enough, allowing for sloppiness.</summary>
-    public bool IsMetBy(int answers) => answers >= Needed || (IsSloppy && answers > 0);
+    public bool IsMetBy(int responses) => responses >= Needed || (IsSloppy && responses > 0);
 
     /// <summary>
     /// Whether a replica's rows count. A newcomer may lack a write that all earlier voters have, so it counts only in a
     /// majority.
     /// </summary>
     public bool Trusts(Completeness completeness) =>
-        completeness == Completeness.Complete || (completeness == Completeness.Newcomer && Needed >= All.Majority);
+        completeness == Completeness.Complete || (completeness == Completeness.Newcomer && Needed >= ReplicaSet.Majority);
 }

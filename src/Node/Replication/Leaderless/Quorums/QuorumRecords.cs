@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed class QuorumRecords
 {
     private readonly ReadOnlyMemory<byte>?[] _records;
-    private readonly ulong _answered;
+    private readonly ulong _responded;
 
     /// <summary>Merges the records.</summary>
     /// <param name="quorum">The quorum that was required.</param>
@@ -19,15 +19,15 @@ internal sealed class QuorumRecords
         Quorum = quorum;
 Generation = generation;
 _records = records;
-        var answered = 0ul;
-        for (var copy = 0; copy < records.Length; copy++)
+        var responded = 0ul;
+        for (var replicaIndex = 0; replicaIndex < records.Length; replicaIndex++)
         {
-            answered |= records[copy] is null ? 0 : 1ul << copy;
-            Merged = CopyRecord.Merge(Merged, records[copy] ?? default);
+            responded |= records[replicaIndex] is null ? 0 : 1ul << replicaIndex;
+            Merged = ReplicaRecord.Merge(Merged, records[replicaIndex] ?? default);
         }
 
-        Answered = quorum.Count(answered);
-_answered = answered;
+        Responded = quorum.Count(responded);
+_responded = responded;
     }
 
     /// <summary>The quorum that was required.</summary>
@@ -37,29 +37,29 @@ _answered = answered;
     public long Generation { get; }
 
     /// <summary>How many of the responding replicas count toward the quorum.</summary>
-    public int Answered { get; }
+    public int Responded { get; }
 
     /// <summary>The merge of all records; empty when no replica has the row.</summary>
     public ReadOnlyMemory<byte> Merged { get; private set; }
 
     /// <summary>Whether a stand-in has the row.</summary>
-    public bool HasStrays { get; private set; }
+    public bool HasStandInRecord { get; private set; }
 
     /// <summary>Whether a replica knows a later attempt of the write that read them.</summary>
     public bool IsSuperseded { get; init; }
 
     /// <summary>Whether enough replicas have responded for the request to continue.</summary>
-    public bool IsEnough => Answered >= Quorum.Needed || HasStrays
-        || (Quorum.IsSloppy && (_answered & Quorum.All.Current) != 0);
+    public bool IsEnough => Responded >= Quorum.Needed || HasStandInRecord
+        || (Quorum.IsSloppy && (_responded & Quorum.ReplicaSet.Current) != 0);
 
     /// <summary>Whether all responding replicas have <see cref="Merged"/>.</summary>
     public bool AreEqual
     {
         get
         {
-            for (var copy = 0; copy < _records.Length; copy++)
+            for (var replicaIndex = 0; replicaIndex < _records.Length; replicaIndex++)
             {
-                if (_records[copy] is not null && !HasAll(copy))
+                if (_records[replicaIndex] is not null && !IsUpToDate(replicaIndex))
                 {
                     return false;
                 }
@@ -70,12 +70,12 @@ _answered = answered;
     }
 
     /// <summary>Adds the record of a stand-in.</summary>
-    public void AddStray(ReadOnlyMemory<byte> record) 
+    public void AddStandInRecord(ReadOnlyMemory<byte> record) 
 {
-Merged = CopyRecord.Merge(Merged, record);
-HasStrays = true;
+Merged = ReplicaRecord.Merge(Merged, record);
+HasStandInRecord = true;
 }
 
     /// <summary>Whether a replica is known to have <see cref="Merged"/>.</summary>
-    public bool HasAll(int copy) => _records[copy] is { } record && record.Span.SequenceEqual(Merged.Span);
+    public bool IsUpToDate(int replicaIndex) => _records[replicaIndex] is { } record && record.Span.SequenceEqual(Merged.Span);
 }

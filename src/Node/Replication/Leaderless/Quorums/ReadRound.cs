@@ -9,18 +9,18 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="quorum">The quorum that is required.</param>
 /// <param name="peers">The connections to the replicas.</param>
 /// <param name="request">The read.</param>
-/// <param name="mine">
+/// <param name="localRecord">
 /// The local record, whose hash the request carries. A replica with the same record does not send it.
 /// </param>
-/// <param name="share">The memory for the records; null when they are small.</param>
+/// <param name="reservation">The memory for the records; null when they are small.</param>
 internal sealed class ReadRound(
-    Quorum quorum, CopyPeers peers, CopyRequest request, ReadOnlyMemory<byte> mine, RecordReservation? share = null)
-    : Round(quorum)
+    Quorum quorum, ReplicaPeers peers, CopyRequest request, ReadOnlyMemory<byte> localRecord, RecordReservation? reservation = null)
+    : QuorumRound(quorum)
 {
-    private readonly int[] _order = peers.Order(quorum.All, PeerChannel.CopyReads);
-    private ReadOnlyMemory<byte>?[]? _records = new ReadOnlyMemory<byte>?[quorum.All.Nodes.Length];
-    private ReadOnlyMemory<byte> _mine = mine;
-    private int _asked;
+    private readonly int[] _order = peers.OrderByPreference(quorum.ReplicaSet, PeerChannel.CopyReads);
+    private ReadOnlyMemory<byte>?[]? _records = new ReadOnlyMemory<byte>?[quorum.ReplicaSet.Nodes.Length];
+    private ReadOnlyMemory<byte> _localRecord = localRecord;
+    private int _requested;
     private volatile bool _isSuperseded;
 
     /// <summary>Whether a replica knows a later attempt of the write that is reading.</summary>
@@ -36,30 +36,30 @@ internal sealed class ReadRound(
         {
             var records = _records!;
             _records = null;
-_mine = default;
+_localRecord = default;
             return records;
         }
     }
 
     /// <summary>Sends the first requests.</summary>
-    public void Start(bool ownCounts)
+    public void Start(bool localCounts)
     {
-        if (Quorum.All.Own >= 0)
+        if (Quorum.ReplicaSet.LocalIndex >= 0)
         {
-            _records![Quorum.All.Own] = ownCounts ? _mine : default(ReadOnlyMemory<byte>?);
-            Count(Quorum.All.Own, ownCounts);
+            _records![Quorum.ReplicaSet.LocalIndex] = localCounts ? _localRecord : default(ReadOnlyMemory<byte>?);
+            Count(Quorum.ReplicaSet.LocalIndex, localCounts);
         }
 
-        Ask(Quorum.All.Next != 0 ? _order.Length : Quorum.Needed - Quorum.Count(Done));
+        RequestMore(Quorum.ReplicaSet.Next != 0 ? _order.Length : Quorum.Needed - Quorum.Count(Succeeded));
     }
 
     /// <inheritdoc/>
-    public override void Take(int copy, CopyAnswer? answer)
+    public override void OnResponse(int replicaIndex, CopyAnswer? response)
     {
-        if (answer is { IsDone: true } told && Quorum.Trusts(told.Completeness) && Quorum.All.IsFrom(copy, told))
+        if (response is { IsDone: true } received && Quorum.Trusts(received.Completeness) && Quorum.ReplicaSet.IsFromExpectedDisk(replicaIndex, received))
         {
-            if (told.Record.Length > RecordReservation.Short
-                && (Task.IsCompleted || share?.TryCover(told.Record.Length) == false))
+            if (received.Record.Length > RecordReservation.SmallRecordBytes
+                && (Task.IsCompleted || reservation?.TryCover(received.Record.Length) == false))
             {
                 TrySetResult();
                 return;
@@ -67,41 +67,41 @@ _mine = default;
 
             lock (_order)
             {
-                _records?[copy] = told.Reply == CopyReply.Same ? _mine : told.Record;
+                _records?[replicaIndex] = received.Kind == ReplicaResponseKind.Same ? _localRecord : received.Record;
             }
 
-            Count(copy, isDone: true);
+            Count(replicaIndex, isSuccess: true);
             return;
         }
 
-        if (answer?.IsRefused(CopyRefusal.Superseded) == true)
+        if (response?.IsRejected(ReplicaRejection.Superseded) == true)
         {
             _isSuperseded = true;
         }
 
-        Count(copy, isDone: false);
-        Ask(_order.Length);
+        Count(replicaIndex, isSuccess: false);
+        RequestMore(_order.Length);
     }
 
     /// <inheritdoc/>
-    public override void Delay(int copy, bool isDown)
+    public override void OnDelay(int replicaIndex, bool isDown)
     {
-        base.Delay(copy, isDown);
-        Ask(_order.Length);
+        base.OnDelay(replicaIndex, isDown);
+        RequestMore(_order.Length);
     }
 
-    private void Ask(int more)
+    private void RequestMore(int more)
     {
         for (; more > 0 && !Task.IsCompleted; more--)
         {
-            var next = Interlocked.Increment(ref _asked);
+            var next = Interlocked.Increment(ref _requested);
             if (next > _order.Length)
             {
                 return;
             }
 
             var index = _order[next - 1];
-            peers.To(Quorum.All.Nodes[index], PeerChannel.CopyReads).Ask(request, this, index);
+            peers.QueueTo(Quorum.ReplicaSet.Nodes[index], PeerChannel.CopyReads).Ask(request, this, index);
         }
     }
 }

@@ -14,10 +14,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, long length) : IDisposable
 {
     /// <summary>Records up to this length need no reservation: the request itself uses about as much.</summary>
-    public const int Short = 32 << 10;
+    public const int SmallRecordBytes = 32 << 10;
 
     /// <summary>A request holds three records: this node's, another replica's, and their merge.</summary>
-    private const int Held = 3;
+    private const int RecordsPerRequest = 3;
 
     /// <summary>
     /// A decoded merged record has several objects for each element, so it uses this many times its length.
@@ -32,9 +32,9 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
 
     private readonly Lock _gate = new();
     private Reservation? _memory;
-    private long _wanted = length;
+    private long _required = length;
     private long _covered;
-    private bool _isTaken;
+    private bool _isAcquired;
 
     /// <summary>Whether it has met a record for which it had no memory.</summary>
     public bool IsTooSmall
@@ -43,7 +43,7 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
         {
             lock (_gate)
             {
-                return _wanted > _covered;
+                return _required > _covered;
             }
         }
     }
@@ -52,22 +52,22 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
     /// The maximum number of elements and members that a write may give a merged row, so that one request fits the
     /// budget.
     /// </summary>
-    public static int MostItems(MemoryBudget pool) => (int)(pool.Maximum / PerItem);
+    public static int MaxItems(MemoryBudget pool) => (int)(pool.Maximum / PerItem);
 
     /// <summary>
     /// Waits for memory for the largest record seen so far. It holds none meanwhile, or two requests could deadlock.
     /// </summary>
     /// <returns>False if the wait was cancelled.</returns>
-    public async ValueTask<bool> TakeAsync(CancellationToken cancellation)
+    public async ValueTask<bool> AcquireAsync(CancellationToken cancellation)
     {
         Dispose();
-        var wanted = Volatile.Read(ref _wanted);
+        var required = Volatile.Read(ref _required);
         Reservation? memory;
         try
         {
-            memory = wanted <= Short
+            memory = required <= SmallRecordBytes
                 ? null
-                : await pool.ReserveAsync(CostOf(wanted), owner: null, cancellation).ConfigureAwait(false);
+                : await pool.ReserveAsync(CostOf(required), owner: null, cancellation).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
@@ -77,8 +77,8 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
         lock (_gate)
         {
             _memory = memory;
-            _covered = wanted;
-            _isTaken = true;
+            _covered = required;
+            _isAcquired = true;
             return true;
         }
     }
@@ -87,23 +87,23 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
     /// Whether the request may keep a record of this length. The reservation grows for it, unless that would overtake a
     /// waiting request.
     /// </summary>
-    public bool TryCover(long found)
+    public bool TryCover(long recordLength)
     {
         lock (_gate)
         {
             // It covers several records, so replicas that differ a little need no more.
-            if (found <= Math.Max(Short, 2 * _covered))
+            if (recordLength <= Math.Max(SmallRecordBytes, 2 * _covered))
             {
                 return true;
             }
 
-            _wanted = Math.Max(_wanted, found);
-            if (!_isTaken || pool.HasWaiters || !(_memory ??= pool.Open()).TryResize(CostOf(found), Admission.OrAlone))
+            _required = Math.Max(_required, recordLength);
+            if (!_isAcquired || pool.HasWaiters || !(_memory ??= pool.Open()).TryResize(CostOf(recordLength), Admission.OrAlone))
             {
                 return false;
             }
 
-            _covered = found;
+            _covered = recordLength;
             return true;
         }
     }
@@ -115,10 +115,10 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
         {
             _memory?.Dispose();
             _covered = 0;
-            _isTaken = false;
+            _isAcquired = false;
         }
     }
 
     private long CostOf(long bytes) =>
-        Math.Min(Held * bytes * (rule == ConflictRule.Merge ? MergedWeight : 1), pool.Maximum);
+        Math.Min(RecordsPerRequest * bytes * (rule == ConflictRule.Merge ? MergedWeight : 1), pool.Maximum);
 }

@@ -5,7 +5,7 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>Whether a write had earlier attempts.</summary>
-internal enum RepeatKind
+internal enum RetryKind
 {
     /// <summary>There was none.</summary>
     First,
@@ -25,7 +25,7 @@ internal enum RepeatKind
 /// that followed the first attempt.
 /// </summary>
 /// <param name="Kind">Whether there were any.</param>
-internal sealed record Repetition(RepeatKind Kind)
+internal sealed record Repetition(RetryKind Kind)
 {
     private const long MaxAgeMs = 365L * 24 * 3600 * 1000;
 
@@ -36,16 +36,16 @@ internal sealed record Repetition(RepeatKind Kind)
     public long? Revision { get; init; }
 
     /// <summary>Whether all earlier attempts had the idempotency key of this one.</summary>
-    public bool HasOneKey { get; init; }
+    public bool HasSameKey { get; init; }
 
-    /// <summary>The <see cref="CopyRecord.StateOf"/> of the row at each replica that an earlier attempt read.</summary>
+    /// <summary>The <see cref="ReplicaRecord.StateOf"/> of the row at each replica that an earlier attempt read.</summary>
     public IReadOnlyList<long> StatesBefore { get; init; } = [];
 
     /// <summary>Whether those replicas are a majority.</summary>
-    public bool IsBeforeExact { get; init; }
+    public bool AreStatesFromMajority { get; init; }
 
     /// <summary>Whether an earlier attempt may have been applied.</summary>
-    public bool MayBeRepeat => Kind != RepeatKind.First;
+    public bool MayBeRetry => Kind != RetryKind.First;
 
     /// <summary>
     /// Parses <c>false</c>, <c>true; age=MS; same-key</c> or <c>maybe; revision=N</c>. The parameters are optional.
@@ -56,29 +56,29 @@ internal sealed record Repetition(RepeatKind Kind)
         var parts = text.Split(';', StringSplitOptions.TrimEntries);
         var kind = parts[0].ToUpperInvariant() switch
         {
-            "FALSE" => RepeatKind.First,
-            "MAYBE" => RepeatKind.Maybe,
-            _ => RepeatKind.Repeat,
+            "FALSE" => RetryKind.First,
+            "MAYBE" => RetryKind.Maybe,
+            _ => RetryKind.Repeat,
         };
-        return kind == RepeatKind.First
+        return kind == RetryKind.First
             ? new Repetition(kind)
             : new Repetition(kind)
             {
                 AgeMs = NumberOf(parts, "age="),
                 Revision = NumberOf(parts, "revision="),
-                HasOneKey = parts.Contains("same-key", StringComparer.OrdinalIgnoreCase),
+                HasSameKey = parts.Contains("same-key", StringComparer.OrdinalIgnoreCase),
             };
     }
 
     /// <summary>When the first attempt started, in microseconds since 1970; null if not specified.</summary>
-    public long? FirstAt(long now) => AgeMs is { } age ? now - (1000 * Math.Min(age, MaxAgeMs)) : null;
+    public long? FirstAttemptAt(long now) => AgeMs is { } age ? now - (1000 * Math.Min(age, MaxAgeMs)) : null;
 
     /// <summary>Whether a row may have been written or deleted since the first attempt started.</summary>
     /// <param name="row">The row.</param>
     /// <param name="record">Its record.</param>
     /// <param name="clock">The clock. The clock of another writer may be behind it by the allowed skew.</param>
     /// <param name="floor">The latest time of a forgotten tombstone.</param>
-    public bool MayBeOvertaken(RowVersions row, ReadOnlySpan<byte> record, CopyClock clock, long floor)
+    public bool MayBeOvertaken(RowVersions row, ReadOnlySpan<byte> record, ReplicaClock clock, long floor)
     {
         var now = clock.Now;
         var latest = Tombstones.Latest(row.Seen);
@@ -90,14 +90,14 @@ internal sealed record Repetition(RepeatKind Kind)
         // The age excludes the retry's time in transit, so it decides only what the replicas' states can't.
         if (StatesBefore.Count > 0)
         {
-            var isUnchanged = StatesBefore.Contains(CopyRecord.StateOf(record));
+            var isUnchanged = StatesBefore.Contains(ReplicaRecord.StateOf(record));
             if (!isUnchanged || latest > 0)
             {
                 return !isUnchanged;
             }
         }
 
-        return FirstAt(now) is { } first && (latest == 0 ? floor >= first : latest >= first - clock.Skew);
+        return FirstAttemptAt(now) is { } first && (latest == 0 ? floor >= first : latest >= first - clock.Skew);
     }
 
     /// <summary>
@@ -109,7 +109,7 @@ internal sealed record Repetition(RepeatKind Kind)
         var latest = Tombstones.Latest(row.Seen);
 
         // A single replica may have lacked an earlier write when it was read.
-        return StatesBefore.Count > 0 && latest > StatesBefore.Max() && (IsBeforeExact || latest >= FirstAt(now));
+        return StatesBefore.Count > 0 && latest > StatesBefore.Max() && (AreStatesFromMajority || latest >= FirstAttemptAt(now));
     }
 
     /// <summary>Reads a parameter. A malformed number becomes the value that lets the fewest retries through.</summary>

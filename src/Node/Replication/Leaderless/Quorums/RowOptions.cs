@@ -22,18 +22,18 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
     public WriteAttempt? Attempt { get; init; }
 
     /// <summary>Rejects numbers that don't fit a table with this many replicas; null if they fit.</summary>
-    public RowOutcome? Check(int copies)
+    public RowOutcome? Check(int replicas)
     {
-        if (N is not (null or All) && N != copies)
+        if (N is not (null or All) && N != replicas)
         {
-            return new RowOutcome.OtherCopies(copies);
+            return new RowOutcome.OtherCopies(replicas);
         }
 
-        return W > copies || R > copies ? new RowOutcome.BeyondCopies(W > copies ? "w" : "r", copies) : null;
+        return W > replicas || R > replicas ? new RowOutcome.BeyondCopies(W > replicas ? "w" : "r", replicas) : null;
     }
 
     /// <summary>Returns a copy with the table's defaults filled in.</summary>
-    public RowOptions In(Table table)
+    public RowOptions WithDefaultsOf(Table table)
     {
         var settings = table.Definition.Leaderless!;
         return this with
@@ -49,26 +49,26 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
     /// Computes the quorum within a replica set. In a cluster that has shrunk below a table's number, that means all
     /// replicas.
     /// </summary>
-    public Quorum QuorumOf(HolderSet all, bool isWrite)
+    public Quorum QuorumOf(HolderSet replicaSet, bool isWrite)
     {
-        var asked = isWrite ? W : R;
-        var next = all.Next == 0 ? 0 : Among(asked, BitOperations.PopCount(all.Next));
+        var requested = isWrite ? W : R;
+        var next = replicaSet.Next == 0 ? 0 : Resolve(requested, BitOperations.PopCount(replicaSet.Next));
 #if CHAOS
         next = !isWrite && StateMachine.Mutant.Is(StateMachine.PlacementMutants.ReadOldOnly) ? 0 : next;
 #endif
-        return new Quorum(all, Among(asked, Math.Max(1, all.Copies)), next, Sloppy == true);
+        return new Quorum(replicaSet, Resolve(requested, Math.Max(1, replicaSet.Replicas)), next, Sloppy == true);
     }
 
     /// <summary>
     /// Resolves w or r to a count. After n was lowered, a partition has more than n owners until it has moved. A number
     /// that is all or most of n then means all or most of those, or reads and writes might not overlap.
     /// </summary>
-    private int Among(int? asked, int copies) => asked switch
+    private int Resolve(int? requested, int replicas) => requested switch
     {
-        null or Majority => (copies / 2) + 1,
-        All => copies,
-        > 1 when copies > N && asked == N => copies,
-        { } count when copies > N && count > N / 2 => Math.Max(count, (copies / 2) + 1),
-        { } count => Math.Min(count, copies),
+        null or Majority => (replicas / 2) + 1,
+        All => replicas,
+        > 1 when replicas > N && requested == N => replicas,
+        { } count when replicas > N && count > N / 2 => Math.Max(count, (replicas / 2) + 1),
+        { } count => Math.Min(count, replicas),
     };
 }

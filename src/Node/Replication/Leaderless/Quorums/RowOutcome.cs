@@ -1,9 +1,9 @@
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>How many replicas have stored a write.</summary>
-/// <param name="Having">How many have stored it.</param>
-/// <param name="Of">How many there are.</param>
-internal readonly record struct CopyCount(int Having, int Of)
+/// <param name="Acknowledged">How many have stored it.</param>
+/// <param name="Total">How many there are.</param>
+internal readonly record struct CopyCount(int Acknowledged, int Total)
 {
     /// <summary>How many of those that have stored it are stand-ins.</summary>
     public int StandIns { get; init; }
@@ -42,44 +42,44 @@ internal abstract record RowOutcome
 
     /// <summary>The row is written.</summary>
     /// <param name="Row">The row after the write.</param>
-    /// <param name="Copies">How many replicas have stored it.</param>
+    /// <param name="Replicas">How many replicas have stored it.</param>
     /// <param name="IsEnough">Whether that is the full quorum.</param>
     /// <param name="Context">The context that replaces it; null when other versions are open, or the table keeps none.</param>
-    public sealed record Written(ShownRow Row, CopyCount Copies, bool IsEnough, string? Context) : RowOutcome
+    public sealed record Written(ShownRow Row, CopyCount Replicas, bool IsEnough, string? Context) : RowOutcome
     {
         /// <inheritdoc cref="Stamped.Sums"/>
         public IReadOnlyList<ReadOnlyMemory<byte>>? Sums { get; init; }
 
         /// <summary>Whether only its expiry was changed.</summary>
-        public bool IsMove { get; init; }
+        public bool IsExpiryChange { get; init; }
     }
 
     /// <summary>The row is removed.</summary>
     /// <param name="Time">The time of the delete, which is the response's revision.</param>
-    /// <param name="Copies">How many replicas have stored it.</param>
+    /// <param name="Replicas">How many replicas have stored it.</param>
     /// <param name="IsEnough">Whether that is the full quorum.</param>
-    /// <param name="Left">How many versions remain, because the writer's context does not cover them.</param>
-    public sealed record Removed(long Time, CopyCount Copies, bool IsEnough, int Left = 0) : RowOutcome;
+    /// <param name="RemainingVersions">How many versions remain, because the writer's context does not cover them.</param>
+    public sealed record Removed(long Time, CopyCount Replicas, bool IsEnough, int RemainingVersions = 0) : RowOutcome;
 
     /// <summary>Too few replicas are reachable. Nothing was done.</summary>
-    /// <param name="Answered">How many responded.</param>
+    /// <param name="Responded">How many responded.</param>
     /// <param name="Needed">How many are needed.</param>
-    /// <param name="Of">How many there are.</param>
-    public sealed record TooFewCopies(int Answered, int Needed, int Of) : RowOutcome;
+    /// <param name="Total">How many there are.</param>
+    public sealed record TooFewCopies(int Responded, int Needed, int Total) : RowOutcome;
 
     /// <summary>The write is on too few disks so far. It may reach the others later, or never.</summary>
-    /// <param name="Having">How many have stored it.</param>
+    /// <param name="Acknowledged">How many have stored it.</param>
     /// <param name="Needed">How many are needed.</param>
-    /// <param name="Of">How many there are.</param>
-    public sealed record Unconfirmed(int Having, int Needed, int Of) : RowOutcome;
+    /// <param name="Total">How many there are.</param>
+    public sealed record Unconfirmed(int Acknowledged, int Needed, int Total) : RowOutcome;
 
     /// <summary>The row has several versions, and the write does not say which it replaces. Nothing was done.</summary>
     /// <param name="Open">How many versions it has.</param>
     public sealed record ConflictOpen(int Open) : RowOutcome;
 
     /// <summary>The row has the maximum number of versions. Nothing was done.</summary>
-    /// <param name="Most">That maximum.</param>
-    public sealed record TooManyVersions(int Most) : RowOutcome;
+    /// <param name="Max">That maximum.</param>
+    public sealed record TooManyVersions(int Max) : RowOutcome;
 
     /// <summary>The context does not belong to this row. Nothing was done.</summary>
     public sealed record WrongContext : RowOutcome;
@@ -106,13 +106,13 @@ internal abstract record RowOutcome
     public sealed record GivenUp : RowOutcome;
 
     /// <summary>The request needs more replicas than there are. Nothing was done.</summary>
-    /// <param name="Term">The option that is too high.</param>
-    /// <param name="Of">How many there are.</param>
-    public sealed record BeyondCopies(string Term, int Of) : RowOutcome;
+    /// <param name="Option">The option that is too high.</param>
+    /// <param name="Total">How many there are.</param>
+    public sealed record BeyondCopies(string Option, int Total) : RowOutcome;
 
     /// <summary>The request expects another number of replicas than there are. Nothing was done.</summary>
-    /// <param name="Of">How many there are.</param>
-    public sealed record OtherCopies(int Of) : RowOutcome;
+    /// <param name="Total">How many there are.</param>
+    public sealed record OtherCopies(int Total) : RowOutcome;
 
     /// <summary>A sum would have too many digits. Nothing was done.</summary>
     public sealed record SumTooLong : RowOutcome;
@@ -123,7 +123,7 @@ internal abstract record RowOutcome
     /// <summary>
     /// A merged row would have more elements and members than the node's memory allows. Nothing was done.
     /// </summary>
-    public sealed record TooManyItems(int Most) : RowOutcome;
+    public sealed record TooManyItems(int Max) : RowOutcome;
 
     /// <summary>The table is dropped, though this node may have yet to apply that. Nothing was done.</summary>
     public sealed record TableDropped : RowOutcome;

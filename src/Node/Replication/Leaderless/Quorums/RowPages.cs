@@ -20,10 +20,10 @@ internal sealed record RowPage(IReadOnlyList<(byte[] Key, ShownRow Row)> Rows, K
 /// and has the rest of the quorum compare it with theirs, so only rows that differ are transferred.
 /// <see cref="PlacedPage"/> reads placed tables. The pages are no snapshot of one moment.
 /// </summary>
-internal sealed class RowPages(CopyParts parts, CopyServer server)
+internal sealed class RowPages(CopyParts services, ReplicaServer server)
 {
     /// <summary>After this long, one more replica is queried.</summary>
-    private static readonly TimeSpan _late = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan _lateAfter = TimeSpan.FromMilliseconds(50);
 
     /// <summary>Reads a page.</summary>
     /// <param name="table">The table.</param>
@@ -36,16 +36,16 @@ internal sealed class RowPages(CopyParts parts, CopyServer server)
         Table table, KeyRange keys, bool descending, RowOptions options, CancellationToken cancellation)
     {
         var range = new PlaceRange(
-            CopyKey.Of(table.Created, keys.Start.Span), keys.End.IsEmpty ? PlaceRange.Of(table.Created).To : CopyKey.Of(table.Created, keys.End.Span), descending);
-        var copy = await parts.OpenAsync(table, cancellation).ConfigureAwait(false);
-        var length = Partitions.ArePlaced(table) ? CopyPage.MostBytes : CopyPage.LengthOf(copy, range);
-        using var share = new RecordReservation(parts.Memory, table.Definition.Conflicts, length);
-        while (await share.TakeAsync(cancellation).ConfigureAwait(false))
+            StorageKeys.Of(table.Created, keys.Start.Span), keys.End.IsEmpty ? PlaceRange.Of(table.Created).To : StorageKeys.Of(table.Created, keys.End.Span), descending);
+        var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
+        var length = Partitions.ArePlaced(table) ? CopyPage.MaxBytes : CopyPage.LengthOf(replica, range);
+        using var reservation = new RecordReservation(services.Memory, table.Definition.Conflicts, length);
+        while (await reservation.AcquireAsync(cancellation).ConfigureAwait(false))
         {
-            var (pages, refusal) = await AskAsync(table, range, options, share, cancellation).ConfigureAwait(false);
-            if (!share.IsTooSmall)
+            var (pages, rejection) = await ReadFromQuorumAsync(table, range, options, reservation, cancellation).ConfigureAwait(false);
+            if (!reservation.IsTooSmall)
             {
-                return (pages is null ? null : Show(keys, range, Merge(pages)), refusal);
+                return (pages is null ? null : ToRowPage(keys, range, Merge(pages)), rejection);
             }
         }
 
@@ -56,13 +56,13 @@ internal sealed class RowPages(CopyParts parts, CopyServer server)
     public static CopyPage Merge(List<CopyPage> pages)
     {
         var covered = pages[0].Range.Descending
-            ? pages.MaxBy(page => page.Range.From, PlaceComparer.Instance)!.Range
-            : pages.MinBy(page => page.Range.To, PlaceComparer.Instance)!.Range;
-        var merged = new SortedDictionary<byte[], KeptRow>(PlaceComparer.Instance);
-        foreach (var row in pages.SelectMany(page => page.Rows).Where(row => covered.Has(row.Place)))
+            ? pages.MaxBy(page => page.Range.From, StorageKeyComparer.Instance)!.Range
+            : pages.MinBy(page => page.Range.To, StorageKeyComparer.Instance)!.Range;
+        var merged = new SortedDictionary<byte[], KeptRow>(StorageKeyComparer.Instance);
+        foreach (var row in pages.SelectMany(page => page.Rows).Where(row => covered.Contains(row.StorageKey)))
         {
-            merged[row.Place] = merged.TryGetValue(row.Place, out var other)
-                ? row with { Record = CopyRecord.Merge(other.Record, row.Record).ToArray() }
+            merged[row.StorageKey] = merged.TryGetValue(row.StorageKey, out var other)
+                ? row with { Record = ReplicaRecord.Merge(other.Record, row.Record).ToArray() }
                 : row;
         }
 
@@ -73,71 +73,71 @@ internal sealed class RowPages(CopyParts parts, CopyServer server)
     /// <returns>
     /// A page for each replica that counts, without the records that equal the local ones; or the error.
     /// </returns>
-    public async ValueTask<(List<CopyPage>? Pages, RowOutcome? Refusal)> AskAsync(
-        Table table, PlaceRange range, RowOptions options, RecordReservation? share, CancellationToken cancellation)
+    public async ValueTask<(List<CopyPage>? Pages, RowOutcome? Refusal)> ReadFromQuorumAsync(
+        Table table, PlaceRange range, RowOptions options, RecordReservation? reservation, CancellationToken cancellation)
     {
-        var copy = await parts.OpenAsync(table, cancellation).ConfigureAwait(false);
-        if (parts.Check(table, options) is { } beyond)
+        var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
+        if (services.Check(table, options) is { } invalid)
         {
-            return (null, beyond);
+            return (null, invalid);
         }
 
         if (Partitions.ArePlaced(table))
         {
-            var page = new PlacedPage(parts, server, table, range, options.In(table));
-            await page.GatherAsync(share, cancellation).ConfigureAwait(false);
-            return (parts.RefuseDropped(table) ?? page.Lack(options.In(table))) is { } refusal
-                ? (null, refusal)
+            var page = new PlacedPage(services, server, table, range, options.WithDefaultsOf(table));
+            await page.ReadAsync(reservation, cancellation).ConfigureAwait(false);
+            return (services.RejectIfDropped(table) ?? page.CheckQuorums(options.WithDefaultsOf(table))) is { } rejection
+                ? (null, rejection)
                 : (page.Pages, null);
         }
 
         while (true)
         {
-            var all = parts.HoldersOf(table.Created);
+            var replicaSet = services.ReplicasOf(table.Created);
 
-            var quorum = options.In(table).QuorumOf(all, isWrite: false);
-            var ownCounts = all.Own >= 0 && quorum.Trusts(copy.Tables.CompletenessOf(table.Created));
-            var own = ownCounts ? CopyPage.Read(copy, range) : new CopyPage(range, []);
-            var pages = await GatherAsync(quorum, own, ownCounts ? [own] : [], share, cancellation)
+            var quorum = options.WithDefaultsOf(table).QuorumOf(replicaSet, isWrite: false);
+            var localCounts = replicaSet.LocalIndex >= 0 && quorum.Trusts(replica.Tables.CompletenessOf(table.Created));
+            var localPage = localCounts ? CopyPage.Read(replica, range) : new CopyPage(range, []);
+            var pages = await GatherAsync(quorum, localPage, localCounts ? [localPage] : [], reservation, cancellation)
                 .ConfigureAwait(false);
-            if (parts.RefuseDropped(table) is { } dropped)
+            if (services.RejectIfDropped(table) is { } dropped)
             {
                 return (null, dropped);
             }
 
-            if (parts.HoldersOf(table.Created).Step == all.Step)
+            if (services.ReplicasOf(table.Created).Step == replicaSet.Step)
             {
                 return quorum.IsMetBy(pages.Count)
                     ? (pages, null)
-                    : (null, new RowOutcome.TooFewCopies(pages.Count, quorum.Needed, all.Nodes.Length));
+                    : (null, new RowOutcome.TooFewCopies(pages.Count, quorum.Needed, replicaSet.Nodes.Length));
             }
         }
     }
 
     private async Task<List<CopyPage>> GatherAsync(
-        Quorum quorum, CopyPage own, List<CopyPage> pages, RecordReservation? share, CancellationToken cancellation)
+        Quorum quorum, CopyPage localPage, List<CopyPage> pages, RecordReservation? reservation, CancellationToken cancellation)
     {
-        var others = new Queue<string>(parts.Peers.Order(quorum.All, PeerChannel.CopyReads).Select(at => quorum.All.Nodes[at]));
-        var asked = new List<(string Node, Task<CopyPage?> Page)>();
+        var others = new Queue<string>(services.Peers.OrderByPreference(quorum.ReplicaSet, PeerChannel.CopyReads).Select(at => quorum.ReplicaSet.Nodes[at]));
+        var pending = new List<(string Node, Task<CopyPage?> Page)>();
         while (pages.Count < quorum.Needed && !cancellation.IsCancellationRequested)
         {
             if (others.TryDequeue(out var node))
             {
-                asked.Add((node, FetchAsync(quorum, node, own)));
+                pending.Add((node, FetchAsync(quorum, node, localPage)));
             }
-            else if (asked.TrueForAll(one => quorum.IsMetBy(pages.Count) && parts.Peers.To(one.Node, PeerChannel.CopyReads).IsDown))
+            else if (pending.TrueForAll(one => quorum.IsMetBy(pages.Count) && services.Peers.QueueTo(one.Node, PeerChannel.CopyReads).IsDown))
             {
                 break;
             }
 
-            Task any = Task.WhenAny(asked.Select(one => one.Page));
-            await any.WaitAsync(_late, parts.Time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            foreach (var ended in asked.FindAll(one => one.Page.IsCompleted))
+            Task any = Task.WhenAny(pending.Select(one => one.Page));
+            await any.WaitAsync(_lateAfter, services.Time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            foreach (var ended in pending.FindAll(one => one.Page.IsCompleted))
             {
-                asked.Remove(ended);
+                pending.Remove(ended);
                 if (await ended.Page.ConfigureAwait(false) is { } page)
                 {
-                    if (share?.TryCover(page.Bytes) == false)
+                    if (reservation?.TryCover(page.Bytes) == false)
                     {
                         return [];
                     }
@@ -154,31 +154,31 @@ internal sealed class RowPages(CopyParts parts, CopyServer server)
     /// Fetches another replica's records that differ from a local page, as far as one response covers it; null if it
     /// does not respond.
     /// </summary>
-    private async Task<CopyPage?> FetchAsync(Quorum quorum, string node, CopyPage own)
+    private async Task<CopyPage?> FetchAsync(Quorum quorum, string node, CopyPage localPage)
     {
-        if (await parts.Peers.AskAsync(node, own.Compare(), PeerChannel.CopyReads).ConfigureAwait(false) is not { IsDone: true } answer || !quorum.Trusts(answer.Completeness))
+        if (await services.Peers.RequestAsync(node, localPage.ToCompareRequest(), PeerChannel.CopyReads).ConfigureAwait(false) is not { IsDone: true } response || !quorum.Trusts(response.Completeness))
         {
             return null;
         }
 
-        var (covered, differing, _) = own.Against(answer);
-        var records = await parts.Peers.AskAllAsync(node, differing.Select(place => CopyRequest.Read(place, default)), CancellationToken.None, PeerChannel.CopyReads)
+        var (covered, differing, _) = localPage.Diff(response);
+        var records = await services.Peers.RequestAllAsync(node, differing.Select(storageKey => CopyRequest.Read(storageKey, default)), CancellationToken.None, PeerChannel.CopyReads)
             .ConfigureAwait(false);
-        return records is null ? null : covered with { Rows = [.. differing.Select((place, at) => new KeptRow(place, records[at].Record.ToArray()))] };
+        return records is null ? null : covered with { Rows = [.. differing.Select((storageKey, at) => new KeptRow(storageKey, records[at].Record.ToArray()))] };
     }
 
-    private RowPage Show(KeyRange keys, PlaceRange range, CopyPage page)
+    private RowPage ToRowPage(KeyRange keys, PlaceRange range, CopyPage page)
     {
-        var shown = new List<(byte[], ShownRow)>(page.Rows.Count);
+        var live = new List<(byte[], ShownRow)>(page.Rows.Count);
 var skipped = 0L;
-var now = parts.Clock.Now;
-        foreach (var (place, record) in page.Rows)
+var now = services.Clock.Now;
+        foreach (var (storageKey, record) in page.Rows)
         {
-            if (parts.Measures.Read(record) is { } read && ShownRow.Live(read, now) is [var row, ..])
+            if (services.Metrics.Read(record) is { } read && ShownRow.Live(read, now) is [var row, ..])
             {
                 // The page outlives its memory reservation, so it must not retain the other versions of a large record.
-                var isLong = record.Length - row.Value.Length > RecordReservation.Short;
-                shown.Add((place[CopyKey.TableLength..], isLong ? row with { Value = row.Value.ToArray() } : row));
+                var isLong = record.Length - row.Value.Length > RecordReservation.SmallRecordBytes;
+                live.Add((storageKey[StorageKeys.PrefixLength..], isLong ? row with { Value = row.Value.ToArray() } : row));
             }
             else
             {
@@ -187,7 +187,7 @@ var now = parts.Clock.Now;
         }
 
         var covered = page.Range;
-        var rest = range.Descending ? keys with { End = covered.From.AsMemory(CopyKey.TableLength) } : keys with { Start = covered.To.AsMemory(CopyKey.TableLength) };
-        return new RowPage(shown, range.Behind(covered).IsEmpty ? null : rest) { Skipped = skipped };
+        var rest = range.Descending ? keys with { End = covered.From.AsMemory(StorageKeys.PrefixLength) } : keys with { Start = covered.To.AsMemory(StorageKeys.PrefixLength) };
+        return new RowPage(live, range.After(covered).IsEmpty ? null : rest) { Skipped = skipped };
     }
 }

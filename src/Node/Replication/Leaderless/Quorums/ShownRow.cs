@@ -37,7 +37,7 @@ internal sealed record ShownRow(long Revision, long Created, long Version, ReadO
     {
         if (row.Merged is { } merged)
         {
-            return MergedCopy.At(merged, now) is { IsThere: true } left ? [Of(MergedCopy.VersionOf(left)).At(now)] : [];
+            return MergedRowExpiry.At(merged, now) is { Exists: true } current ? [Of(MergedRowExpiry.VersionOf(current)).At(now)] : [];
         }
 
         var live = new List<ShownRow>(row.Versions.Length);
@@ -48,15 +48,15 @@ internal sealed record ShownRow(long Revision, long Created, long Version, ReadO
                 continue;
             }
 
-            var shown = Of(version);
-            var same = live.FindIndex(other => other.Value.Span.SequenceEqual(shown.Value.Span));
+            var view = Of(version);
+            var same = live.FindIndex(other => other.Value.Span.SequenceEqual(view.Value.Span));
             if (same < 0)
             {
-                live.Add(shown.At(now));
+                live.Add(view.At(now));
             }
-            else if ((shown.Expires ?? long.MaxValue) > live[same].Expires)
+            else if ((view.Expires ?? long.MaxValue) > live[same].Expires)
             {
-                live[same] = (live[same] with { Expires = shown.Expires, TtlMs = null }).At(now);
+                live[same] = (live[same] with { Expires = view.Expires, TtlMs = null }).At(now);
             }
         }
 

@@ -8,15 +8,15 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>The result of stamping a write: the new version and record, or a rejection.</summary>
-/// <param name="Refusal">Why the write is rejected; null if it is not.</param>
+/// <param name="Rejection">Why the write is rejected; null if it is not.</param>
 /// <param name="Version">The version that it adds.</param>
 /// <param name="Record">The row's new record.</param>
-/// <param name="Alone">The context that replaces this version, if no other version is open; otherwise null.</param>
+/// <param name="SoleVersionContext">The context that replaces this version, if no other version is open; otherwise null.</param>
 internal readonly record struct Stamped(
-    RowOutcome? Refusal, RowVersion? Version = null, ReadOnlyMemory<byte> Record = default, Seen? Alone = null)
+    RowOutcome? Rejection, RowVersion? Version = null, ReadOnlyMemory<byte> Record = default, VersionVector? SoleVersionContext = null)
 {
     /// <summary>How many versions of other writers remain in the row.</summary>
-    public int Others { get; init; }
+    public int OtherVersions { get; init; }
 
     /// <summary>For each of its steps, the resulting sum; empty for a step that adds to none.</summary>
     public IReadOnlyList<ReadOnlyMemory<byte>>? Sums { get; init; }
@@ -28,23 +28,23 @@ internal readonly record struct Stamped(
 /// concurrent versions or merge them.
 /// </summary>
 /// <param name="Table">Its table's definition.</param>
-/// <param name="Wanted">The client's write.</param>
+/// <param name="Request">The client's write.</param>
 /// <param name="Clock">Assigns timestamps.</param>
-/// <param name="MostItems">The maximum number of elements and members that it may give a merged row.</param>
+/// <param name="MaxItems">The maximum number of elements and members that it may give a merged row.</param>
 internal readonly record struct VersionedWrite(
-    TableDefinition Table, WantedWrite Wanted, CopyClock Clock, int MostItems)
+    TableDefinition Table, WantedWrite Request, ReplicaClock Clock, int MaxItems)
 {
     /// <summary>A write that was delayed for more than this many microseconds is stamped with its start time.</summary>
     private const long MaxDelay = 100_000;
 
     /// <summary>The versions that the client has read, from its context; null without a context.</summary>
-    public Seen? Replaced { get; init; }
+    public VersionVector? Replaced { get; init; }
 
     /// <summary>What the client has read of a merged row; null without a context.</summary>
     public ReadContext? Read { get; init; }
 
     /// <summary>The time at which its read phase started.</summary>
-    public long BeganAt { get; init; }
+    public long StartedAt { get; init; }
 
     /// <summary>Whether a majority of the replicas responded in the read phase.</summary>
     public bool HasMajority { get; init; }
@@ -56,19 +56,19 @@ internal readonly record struct VersionedWrite(
     /// Whether it may go to stand-ins although no reachable replica knows the row. A write that depends on the row may
     /// not: a patch, and a delete that removes only what it has seen.
     /// </summary>
-    public bool MayBeBlind(Quorum quorum) => quorum is { IsSloppy: true, All.IsPlaced: true }
-        && (Wanted.Value is not null || Wanted.Defaults is not null
-            || (Wanted.IsDelete && (Table.Conflicts == ConflictRule.Newest || Wanted.Context is not null)));
+    public bool MayBeBlind(Quorum quorum) => quorum is { IsSloppy: true, ReplicaSet.IsPlaced: true }
+        && (Request.Value is not null || Request.Defaults is not null
+            || (Request.IsDelete && (Table.Conflicts == ConflictRule.Newest || Request.Context is not null)));
 
     /// <summary>
     /// Whether the client can't tell if this is a retry, and the row may reflect an earlier attempt. A second attempt
     /// would undo what others did since. A put without a context counts as one whose client found no row.
     /// </summary>
-    /// <param name="isThere">Whether the row exists.</param>
+    /// <param name="exists">Whether the row exists.</param>
     /// <param name="hasChanged">Whether it was written or deleted since the context was read.</param>
-    public bool MayFollowItself(bool isThere, bool hasChanged) =>
-        Wanted is { Repetition.Kind: RepeatKind.Maybe, Steps: null }
-        && (Wanted.IsDelete ? isThere && hasChanged : hasChanged || (isThere && Replaced is null));
+    public bool MayRepeatEarlierAttempt(bool exists, bool hasChanged) =>
+        Request is { Retry.Kind: RetryKind.Maybe, Steps: null }
+        && (Request.IsDelete ? exists && hasChanged : hasChanged || (exists && Replaced is null));
 
     /// <summary>
     /// Builds the row's only version, with a time after the row's and after <paramref name="floor"/>.
@@ -77,12 +77,12 @@ internal readonly record struct VersionedWrite(
     {
         // A retry uses the time of its first attempt, so that it loses to a later write that this node has not seen.
         var latest = Math.Max(floor, Tombstones.Latest(row.Seen));
-        var time = Wanted.Repetition?.FirstAt(Clock.Now) is { } first
+        var time = Request.Retry?.FirstAttemptAt(Clock.Now) is { } first
             ? Math.Max(first, latest + 1)
             : Clock.Next(latest);
-        if (time - BeganAt > MaxDelay)
+        if (time - StartedAt > MaxDelay)
         {
-            time = Math.Max(BeganAt, latest + 1);
+            time = Math.Max(StartedAt, latest + 1);
         }
 
         // A stored row may have any time, even the maximum.
@@ -92,33 +92,33 @@ internal readonly record struct VersionedWrite(
         time = StateMachine.Mutant.Is(StateMachine.Mutant.StampWithoutAsking) ? StateMachine.Mutant.LocalClock() : time;
 #endif
         var version = VersionAt(row, Stamp.At(time, origin));
-        return new Stamped(null, version, CopyRecord.Encode(version));
+        return new Stamped(null, version, ReplicaRecord.Encode(version));
     }
 
     /// <summary>Adds a version next to the concurrent ones, or merges it into the columns.</summary>
     public Stamped Add(RowVersions row, ulong origin, long floor)
     {
         // Stand-ins leave half of the row's origins to its owners.
-        var max = IsStandIn ? CopyRecord.MaxOrigins / 2 : CopyRecord.MaxOrigins;
-        if (!Wanted.IsDelete && row.Seen.Origins.Length >= max && !row.Seen.Has(Stamp.At(1, origin)))
+        var max = IsStandIn ? ReplicaRecord.MaxOrigins / 2 : ReplicaRecord.MaxOrigins;
+        if (!Request.IsDelete && row.Seen.Origins.Length >= max && !row.Seen.Has(Stamp.At(1, origin)))
         {
             return new Stamped(new RowOutcome.TooManyWriters(max));
         }
 
         var stamp = Stamp.At(
-            Clock.Next(Math.Max(floor, Tombstones.Latest(row.Seen.With(Replaced ?? Seen.Nothing)))), origin);
+            Clock.Next(Math.Max(floor, Tombstones.Latest(row.Seen.With(Replaced ?? VersionVector.Empty)))), origin);
         if (Table.Conflicts != ConflictRule.Merge)
         {
             var now = Clock.Now;
-            var isThere = row.Versions.Any(version => Tombstones.IsLive(version, now));
-            return MayFollowItself(isThere, hasChanged: Replaced?.Covers(row.Seen) == false)
+            var exists = row.Versions.Any(version => Tombstones.IsLive(version, now));
+            return MayRepeatEarlierAttempt(exists, hasChanged: Replaced?.Covers(row.Seen) == false)
                 ? new Stamped(new RowOutcome.NotRepeated())
-                : Beside(row, VersionAt(row, stamp));
+                : AddConcurrent(row, VersionAt(row, stamp));
         }
 
         try
         {
-            return new MergedWrite(this, row, stamp).Make();
+            return new MergedWrite(this, row, stamp).Build();
         }
         catch (Exception damaged)
             when (damaged is JsonException or InvalidOperationException or IndexOutOfRangeException)
@@ -133,22 +133,22 @@ internal readonly record struct VersionedWrite(
     /// <param name="stamp">The write's stamp.</param>
     public CopyValue HeadAfter(RowVersion? before, in Stamp stamp)
     {
-        var ttl = Clock.TtlFrom(stamp.Time, Wanted.TtlMs ?? Table.Leaderless!.TtlMs);
+        var ttl = Clock.TtlFrom(stamp.Time, Request.TtlMs ?? Table.Leaderless!.TtlMs);
         if (before is null)
         {
             return new CopyValue(stamp.Time, 1, ttl, default);
         }
 
-        var shown = ShownRow.Of(before);
-        var head = new CopyValue(shown.Created, unchecked((uint)shown.Version + 1), ttl, default);
-        return Wanted is { Steps: not null, TtlMs: null } ? head.Until(shown.Expires, stamp.Time) : head;
+        var previous = ShownRow.Of(before);
+        var head = new CopyValue(previous.Created, unchecked((uint)previous.Version + 1), ttl, default);
+        return Request is { Steps: not null, TtlMs: null } ? head.WithExpiry(previous.Expires, stamp.Time) : head;
     }
 
     private static long ExpiryOf(RowVersion version) => ShownRow.Of(version).Expires ?? long.MaxValue;
 
     private RowVersion VersionAt(RowVersions row, in Stamp stamp)
     {
-        if (Wanted.Value is not { } value)
+        if (Request.Value is not { } value)
         {
             return new RowVersion(stamp, IsDelete: true, default);
         }
@@ -161,16 +161,16 @@ internal readonly record struct VersionedWrite(
     /// Adds a version to the concurrent ones. Those that have expired or have the same value are dropped too: clients
     /// never see them, so they would pile up with each heartbeat write.
     /// </summary>
-    private Stamped Beside(RowVersions row, RowVersion version)
+    private Stamped AddConcurrent(RowVersions row, RowVersion version)
     {
-        var replaced = Replaced ?? (version.IsDelete ? row.Seen : Seen.Nothing);
+        var replaced = Replaced ?? (version.IsDelete ? row.Seen : VersionVector.Empty);
 var now = Clock.Now;
         var kept = new List<RowVersion>();
         foreach (var other in row.Versions.Where(other => !other.IsDelete && !replaced.Has(other.Stamp)))
         {
-            if (Wanted.Value is not { } value || !ShownRow.Of(other).Value.Span.SequenceEqual(value.Span))
+            if (Request.Value is not { } value || !ShownRow.Of(other).Value.Span.SequenceEqual(value.Span))
             {
-                if (!Clock.IsSurelyOver(
+                if (!Clock.IsCertainlyExpired(
                     ExpiryOf(other), other.Stamp.Origin == version.Stamp.Origin ? other.Stamp.Time : 0, HasMajority))
                 {
                     kept.Add(other);
@@ -179,28 +179,28 @@ var now = Clock.Now;
             else if (ExpiryOf(other) > ExpiryOf(version))
             {
                 // The other writer's value must last as long as its TTL promised.
-                var content = CopyValue.Read(version.Content).Until(ShownRow.Of(other).Expires, version.Stamp.Time);
+                var content = CopyValue.Read(version.Content).WithExpiry(ShownRow.Of(other).Expires, version.Stamp.Time);
                 version = version with { Content = content.Encode() };
             }
         }
 
-        var stamped = Keep(row, kept, replaced, version, now);
-        return stamped.Refusal is null
+        var stamped = Encode(row, kept, replaced, version, now);
+        return stamped.Rejection is null
             ? stamped
-            : Keep(row, kept.FindAll(other => Tombstones.IsLive(other, now)), replaced, version, now);
+            : Encode(row, kept.FindAll(other => Tombstones.IsLive(other, now)), replaced, version, now);
     }
 
-    private static Stamped Keep(RowVersions row, List<RowVersion> kept, Seen replaced, RowVersion version, long now)
+    private static Stamped Encode(RowVersions row, List<RowVersion> kept, VersionVector replaced, RowVersion version, long now)
     {
         var written = RowVersions.Of(row.Seen, kept).Write(replaced, version.IsDelete ? null : version);
-        if (written.Versions.Length > Math.Max(LeaderlessRows.MostVersions, row.Versions.Length))
+        if (written.Versions.Length > Math.Max(LeaderlessRows.MaxVersions, row.Versions.Length))
         {
-            return new Stamped(new RowOutcome.TooManyVersions(LeaderlessRows.MostVersions));
+            return new Stamped(new RowOutcome.TooManyVersions(LeaderlessRows.MaxVersions));
         }
 
         var others = ShownRow.Live(RowVersions.Of(row.Seen, kept), now).Count;
-        return CopyRecord.EncodeWithinLimits(written, row, version.IsDelete) is { } record
-            ? new Stamped(null, version, record, others == 0 ? written.Seen : null) { Others = others }
+        return ReplicaRecord.EncodeWithinLimits(written, row, version.IsDelete) is { } record
+            ? new Stamped(null, version, record, others == 0 ? written.Seen : null) { OtherVersions = others }
             : new Stamped(new RowOutcome.TooLarge());
     }
 }

@@ -41,7 +41,7 @@ internal sealed record WantedWrite
     public ReadOnlyMemory<byte>? Defaults { get; init; }
 
     /// <summary>The maximum length of the row after <see cref="Steps"/>.</summary>
-    public int LongestValue { get; init; } = int.MaxValue;
+    public int MaxValueLength { get; init; } = int.MaxValue;
 
     /// <summary>
     /// The row's TTL; 0 for no expiry. With null, steps keep the current expiry, and other writes use the table's
@@ -53,7 +53,7 @@ internal sealed record WantedWrite
     public string? Context { get; init; }
 
     /// <summary>What the client reports about earlier attempts; null if it reports nothing.</summary>
-    public Repetition? Repetition { get; init; }
+    public Repetition? Retry { get; init; }
 
     /// <summary>Cancelled when the client has abandoned this attempt, and may have retried elsewhere.</summary>
     public CancellationToken Abandoned { get; init; }

@@ -7,23 +7,23 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Identifies one attempt of a write that its client may retry, so that replicas can order the attempts. See
 /// <see cref="AttemptLog"/>.
 /// </summary>
-/// <param name="Write">The id that all attempts of the write share.</param>
+/// <param name="WriteId">The id that all attempts of the write share.</param>
 /// <param name="AgeMs">How long after the first attempt this one was sent; 0 for the first.</param>
-internal readonly record struct WriteAttempt(ulong Write, long AgeMs)
+internal readonly record struct WriteAttempt(ulong WriteId, long AgeMs)
 {
     private const int Length = sizeof(ulong) + sizeof(long);
 
     /// <summary>Identifies a request's attempt; null if it can't be ordered among the others.</summary>
-    public static WriteAttempt? Of(long table, byte[] key, string? idempotencyKey, Repetition? repetition)
+    public static WriteAttempt? Of(long table, byte[] key, string? idempotencyKey, Repetition? retry)
     {
-        if (idempotencyKey is null || repetition is { MayBeRepeat: true, AgeMs: null })
+        if (idempotencyKey is null || retry is { MayBeRetry: true, AgeMs: null })
         {
             return null;
         }
 
         var row = (long)XxHash3.HashToUInt64(key, table);
         var write = XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(idempotencyKey), row);
-        return new WriteAttempt(write, repetition?.AgeMs is { } age ? Math.Max(age, 1) : 0);
+        return new WriteAttempt(write, retry?.AgeMs is { } age ? Math.Max(age, 1) : 0);
     }
 
     /// <summary>Reads what <see cref="Encode"/> wrote; null for other bytes.</summary>
@@ -35,7 +35,7 @@ internal readonly record struct WriteAttempt(ulong Write, long AgeMs)
     public byte[] Encode()
     {
         var bytes = new byte[Length];
-        _ = BitConverter.TryWriteBytes(bytes, Write);
+        _ = BitConverter.TryWriteBytes(bytes, WriteId);
         _ = BitConverter.TryWriteBytes(bytes.AsSpan(sizeof(ulong)), AgeMs);
         return bytes;
     }

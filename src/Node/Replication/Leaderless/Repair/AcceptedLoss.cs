@@ -21,7 +21,7 @@ internal readonly record struct AcceptedLoss(long Id, long Table, string Node, u
         new(machine.NextId(), table, node, successor, layout);
 
     /// <summary>The union of two lists, ordered by id; the first list itself if the second adds nothing.</summary>
-    public static ImmutableArray<AcceptedLoss> Join(
+    public static ImmutableArray<AcceptedLoss> Union(
         ImmutableArray<AcceptedLoss> one, ImmutableArray<AcceptedLoss> other) =>
         other.IsEmpty || other.All(one.Contains) ? one : [.. one.Union(other).OrderBy(loss => loss.Id)];
 

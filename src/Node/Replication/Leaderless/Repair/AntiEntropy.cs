@@ -10,63 +10,63 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// overflow, and periodically. The comparisons that finished under the current members also determine this replica's
 /// <see cref="Completeness"/>.
 /// </summary>
-internal sealed partial class AntiEntropy(CopyParts parts, ILogger logger)
+internal sealed partial class AntiEntropy(CopyParts services, ILogger logger)
 {
     /// <summary>How long to wait before sending rows again to a replica that rejected them.</summary>
-    private static readonly TimeSpan _again = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _retryDelay = TimeSpan.FromSeconds(10);
 
-    private readonly ConcurrentDictionary<(string Node, long Partition), Pass> _passes = new();
-    private readonly ConcurrentDictionary<string, long> _demanded = new(StringComparer.Ordinal);
-    private readonly ConcurrentDictionary<string, long> _met = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<(string Node, long Partition), Pass> _finished = new();
+    private readonly ConcurrentDictionary<string, long> _requestedAt = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, long> _firstQueriedAt = new(StringComparer.Ordinal);
 
     /// <summary>Makes all comparisons with a node due again.</summary>
-    public void Demand(string node) => _demanded[node] = parts.Time.GetTimestamp();
+    public void RequestComparison(string node) => _requestedAt[node] = services.Time.GetTimestamp();
 
     /// <summary>
     /// The time since the least recent of the last comparisons with a node finished. If none has, the time since this
     /// was first queried.
     /// </summary>
-    public TimeSpan AgeOf(string node) => parts.Time.GetElapsedTime(
-        _passes.Where(pass => pass.Key.Node == node).Min(pass => (long?)pass.Value.Ended) ?? _met.GetOrAdd(node, parts.Time.GetTimestamp()));
+    public TimeSpan AgeOf(string node) => services.Time.GetElapsedTime(
+        _finished.Where(finished => finished.Key.Node == node).Min(finished => (long?)finished.Value.EndedAt) ?? _firstQueriedAt.GetOrAdd(node, services.Time.GetTimestamp()));
 
     /// <summary>
     /// Whether this replica has compared itself with a majority under the current members, and so has every write that
     /// was acknowledged before they changed.
     /// </summary>
-    public bool IsSettled(CopyHolders all) => parts.Tables.OfVoters.All(table =>
-        parts.Own.Open().Tables.CompletenessOf(table.Created) != Completeness.Incomplete
-        && Count(all, table.Created, pass => pass.Result.Completeness != Completeness.Incomplete) >= all.Majority - (all.Own < 0 ? 0 : 1));
+    public bool IsCaughtUp(CopyHolders members) => services.Tables.FullyReplicated.All(table =>
+        services.Local.Open().Tables.CompletenessOf(table.Created) != Completeness.Incomplete
+        && CountCompared(members, table.Created, finished => finished.Result.Completeness != Completeness.Incomplete) >= members.Majority - (members.LocalIndex < 0 ? 0 : 1));
 
     /// <summary>
     /// Whether a majority of the other voters have everything that this replica had at the timestamp
     /// <paramref name="since"/>.
     /// </summary>
-    public bool HasDelivered(CopyHolders all, long since) => parts.Tables.OfVoters.All(table =>
-        Count(all, table.Created, pass => pass.Begun >= since && !pass.Result.IsOneWay) > (all.Nodes.Length - 1) / 2);
+    public bool HasDelivered(CopyHolders members, long since) => services.Tables.FullyReplicated.All(table =>
+        CountCompared(members, table.Created, finished => finished.StartedAt >= since && !finished.Result.IsOneWay) > (members.Nodes.Length - 1) / 2);
 
     /// <summary>
     /// The placed partitions that both this node and another one own. Moving partitions are left out: their move copies
     /// the rows.
     /// </summary>
-    public IEnumerable<long> SharedWith(string node)
+    public IEnumerable<long> PartitionsSharedWith(string node)
     {
-        var disk = parts.Tables.Placed.Count == 0 ? 0 : parts.Layouts.Settings.Of(node).Disk;
-        return parts.Tables.Placed.SelectMany(Partitions.Of).Where(partition =>
-            parts.HoldersOf(partition) is { Own: >= 0, Next: 0 } holders
-            && holders.Nodes.IndexOf(node) is >= 0 and var at && holders.Disks[at] == disk);
+        var disk = services.Tables.Placed.Count == 0 ? 0 : services.Layouts.Settings.Of(node).Disk;
+        return services.Tables.Placed.SelectMany(Partitions.Of).Where(partition =>
+            services.ReplicasOf(partition) is { LocalIndex: >= 0, Next: 0 } replicaSet
+            && replicaSet.Nodes.IndexOf(node) is >= 0 and var at && replicaSet.Disks[at] == disk);
     }
 
     /// <summary>Runs the due comparisons with a node, until one fails.</summary>
     /// <param name="node">The node.</param>
-    /// <param name="asVoters">Whether the tables that all voters store are compared too.</param>
+    /// <param name="includeVoterTables">Whether the tables that all voters store are compared too.</param>
     /// <param name="stop">Cancels the comparisons.</param>
-    public async Task CompareDueAsync(string node, bool asVoters, CancellationToken stop)
+    public async Task CompareDueAsync(string node, bool includeVoterTables, CancellationToken stop)
     {
-        foreach (var partition in parts.Tables.OfVoters.Where(_ => asVoters).Select(table => table.Created).Concat(
-            SharedWith(node)))
+        foreach (var partition in services.Tables.FullyReplicated.Where(_ => includeVoterTables).Select(table => table.Created).Concat(
+            PartitionsSharedWith(node)))
         {
             if (await IsDueAsync(node, partition, stop).ConfigureAwait(false)
-                && !(await CompareAsync(node, partition, isPaced: true, stop).ConfigureAwait(false)).IsWhole)
+                && !(await CompareAsync(node, partition, isRateLimited: true, stop).ConfigureAwait(false)).IsFinished)
             {
                 return;
             }
@@ -74,39 +74,39 @@ internal sealed partial class AntiEntropy(CopyParts parts, ILogger logger)
     }
 
     /// <summary>Compares a partition with a node now.</summary>
-    public async Task<Compared> CompareAsync(string node, long partition, bool isPaced, CancellationToken stop)
+    public async Task<Compared> CompareAsync(string node, long partition, bool isRateLimited, CancellationToken stop)
     {
-        var begun = parts.Time.GetTimestamp();
-var step = parts.HoldersOf(partition).Step;
-        var disk = parts.Own.Open().Origin;
-        var time = parts.Clock.Now;
-        var comparison = new CopyComparison(parts, node, isPaced ? parts.ComparePace : null)
+        var startedAt = services.Time.GetTimestamp();
+var step = services.ReplicasOf(partition).Step;
+        var disk = services.Local.Open().Origin;
+        var time = services.Clock.Now;
+        var comparison = new ReplicaComparison(services, node, isRateLimited ? services.CompareRateLimit : null)
         {
-            Step = CopyKey.IsPlaced(partition) ? step : null,
+            Step = StorageKeys.IsPlaced(partition) ? step : null,
         };
         var result = await comparison.RunAsync(partition, stop).ConfigureAwait(false);
-        if (result.IsWhole)
+        if (result.IsFinished)
         {
-            _passes[(node, partition)] = new Pass(begun, parts.Time.GetTimestamp(), step, disk, result);
-            parts.Isolated.Confirm(CopyKey.TableOf(partition), time);
+            _finished[(node, partition)] = new Pass(startedAt, services.Time.GetTimestamp(), step, disk, result);
+            services.Isolated.Confirm(StorageKeys.TableOf(partition), time);
             if (result.Fetched + result.Sent > 0)
             {
                 Log.Repaired(logger, node, result.Rows, result.Fetched, result.Sent);
             }
 
-            await JudgeAsync(partition).ConfigureAwait(false);
+            await UpdateCompletenessAsync(partition).ConfigureAwait(false);
         }
 
         return result;
     }
 
     /// <summary>Updates the completeness of this node's replica of a table from the finished comparisons.</summary>
-    public async Task JudgeAsync(long table)
+    public async Task UpdateCompletenessAsync(long table)
     {
-        var copy = parts.Own.Open();
-        if (copy.Tables.States.TryGetValue(table, out var before) && Earned(table, before) != before)
+        var replica = services.Local.Open();
+        if (replica.Tables.States.TryGetValue(table, out var before) && ComputeCompleteness(table, before) != before)
         {
-            await copy.ChangeAsync(kept => kept.States.TryGetValue(table, out var now) ? kept.With(table, Earned(table, now)) : kept).ConfigureAwait(false);
+            await replica.ChangeTablesAsync(tables => tables.States.TryGetValue(table, out var now) ? tables.With(table, ComputeCompleteness(table, now)) : tables).ConfigureAwait(false);
             if (before == Completeness.Incomplete)
             {
                 Log.Filled(logger, table);
@@ -117,65 +117,65 @@ var step = parts.HoldersOf(partition).Step;
     /// <summary>Discards the finished comparisons of a table, because this replica has lost its rows.</summary>
     public void Forget(long table)
     {
-        foreach (var pair in _passes.Keys.Where(pair => CopyKey.TableOf(pair.Partition) == table))
+        foreach (var pair in _finished.Keys.Where(pair => StorageKeys.TableOf(pair.Partition) == table))
         {
-            _passes.TryRemove(pair, out _);
+            _finished.TryRemove(pair, out _);
         }
     }
 
     /// <summary>Discards the state of dropped tables and former members.</summary>
     public void Prune()
     {
-        foreach (var pair in _passes.Keys.Where(pair => parts.Tables.IsGone(CopyKey.TableOf(pair.Partition))
-            || (parts.HoldersOf(pair.Partition) is var holders
-                && (!holders.Nodes.Contains(pair.Node) || holders is { IsPlaced: true, Own: < 0 }))))
+        foreach (var pair in _finished.Keys.Where(pair => services.Tables.IsGone(StorageKeys.TableOf(pair.Partition))
+            || (services.ReplicasOf(pair.Partition) is var replicaSet
+                && (!replicaSet.Nodes.Contains(pair.Node) || replicaSet is { IsPlaced: true, LocalIndex: < 0 }))))
         {
-            _passes.TryRemove(pair, out _);
-            _met.TryRemove(pair.Node, out _);
+            _finished.TryRemove(pair, out _);
+            _firstQueriedAt.TryRemove(pair.Node, out _);
         }
     }
 
-    private Completeness Earned(long table, Completeness completeness)
+    private Completeness ComputeCompleteness(long table, Completeness completeness)
     {
-        if (parts.GivenUp.Blocks(table))
+        if (services.Abandoned.Blocks(table))
         {
             return completeness;
         }
 
-        var all = parts.Gossip.Holders;
-        var complete = Count(all, table, pass => pass.Result.Completeness == Completeness.Complete);
+        var members = services.Gossip.Membership;
+        var complete = CountCompared(members, table, finished => finished.Result.Completeness == Completeness.Complete);
         return completeness switch
         {
             // Learners receive no writes, so they are at best newcomers.
-            _ when all.Own < 0 => completeness != Completeness.Incomplete || complete >= all.Majority ? Completeness.Newcomer : completeness,
-            Completeness.Newcomer when complete >= all.Majority - 1 => Completeness.Complete,
+            _ when members.LocalIndex < 0 => completeness != Completeness.Incomplete || complete >= members.Majority ? Completeness.Newcomer : completeness,
+            Completeness.Newcomer when complete >= members.Majority - 1 => Completeness.Complete,
             // Every write that this replica acknowledged was on a majority, so one of this many others has it.
-            Completeness.Incomplete when complete > all.Nodes.Length - all.Majority => Completeness.Complete,
+            Completeness.Incomplete when complete > members.Nodes.Length - members.Majority => Completeness.Complete,
             _ => completeness,
         };
     }
 
     private async Task<bool> IsDueAsync(string node, long partition, CancellationToken stop) =>
-        !_passes.TryGetValue((node, partition), out var last)
-        || last.Step != parts.HoldersOf(partition).Step
-        || last.Disk != parts.Own.Open().Origin
-        || last.Begun <= _demanded.GetValueOrDefault(node)
-        || parts.Time.GetElapsedTime(last.Ended) >= parts.Options.CompareEvery
-        || (last.Result.IsOneWay && parts.Time.GetElapsedTime(last.Ended) >= _again)
+        !_finished.TryGetValue((node, partition), out var last)
+        || last.Step != services.ReplicasOf(partition).Step
+        || last.Disk != services.Local.Open().Origin
+        || last.StartedAt <= _requestedAt.GetValueOrDefault(node)
+        || services.Time.GetElapsedTime(last.EndedAt) >= services.Options.CompareEvery
+        || (last.Result.IsOneWay && services.Time.GetElapsedTime(last.EndedAt) >= _retryDelay)
         || (last.Result.Completeness != Completeness.Complete
-            && await parts.Peers.AskAllAsync(node, [CopyRequest.About(CopyQuestion.Ping, partition)], stop)
-                .ConfigureAwait(false) is [var answer]
-            && answer.Completeness > last.Result.Completeness);
+            && await services.Peers.RequestAllAsync(node, [CopyRequest.ForTable(ReplicaRequestKind.Ping, partition)], stop)
+                .ConfigureAwait(false) is [var response]
+            && response.Completeness > last.Result.Completeness);
 
-    private int Count(CopyHolders all, long table, Func<Pass, bool> counts) =>
-        all.Others.Count(
-            node => _passes.TryGetValue((node, table), out var pass) && pass.Step == all.Configuration
-                && pass.Disk == parts.Own.Open().Origin && counts(pass));
+    private int CountCompared(CopyHolders members, long table, Func<Pass, bool> counts) =>
+        members.Others.Count(
+            node => _finished.TryGetValue((node, table), out var finished) && finished.Step == members.Configuration
+                && finished.Disk == services.Local.Open().Origin && counts(finished));
 
     /// <summary>
     /// A finished comparison. It counts only as long as this disk has the id that it had at the start.
     /// </summary>
-    private sealed record Pass(long Begun, long Ended, long Step, ulong Disk, Compared Result);
+    private sealed record Pass(long StartedAt, long EndedAt, long Step, ulong Disk, Compared Result);
 
     private static partial class Log
     {

@@ -1,21 +1,21 @@
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// The queue of rows that another replica has missed, for <see cref="HandOff"/>. It holds only their keys, so a row
+/// The queue of rows that another replica has missed, for <see cref="HintedHandoff"/>. It holds only their keys, so a row
 /// that is written a thousand times is one hint. It is only in memory: a comparison repairs what a crash loses, or what
 /// does not fit. Thread-safe.
 /// </summary>
-/// <param name="mostBytes">The memory limit.</param>
-internal sealed class Hints(long mostBytes = 16 << 20)
+/// <param name="maxBytes">The memory limit.</param>
+internal sealed class Hints(long maxBytes = 16 << 20)
 {
     /// <summary>The approximate memory of a hint, apart from its key.</summary>
     private const int Overhead = 56;
 
     private readonly Lock _gate = new();
-    private readonly HashSet<byte[]> _places = new(PlaceComparer.Instance);
+    private readonly HashSet<byte[]> _keys = new(StorageKeyComparer.Instance);
     private readonly Queue<byte[]> _order = new();
     private long _bytes;
-    private int _taken;
+    private int _inFlight;
 
     /// <summary>The number of hints, including those in flight.</summary>
     public int Count
@@ -24,24 +24,24 @@ internal sealed class Hints(long mostBytes = 16 << 20)
         {
             lock (_gate)
             {
-                return _places.Count + _taken;
+                return _keys.Count + _inFlight;
             }
         }
     }
 
     /// <summary>Adds a hint for a row.</summary>
     /// <returns>False when there are too many already.</returns>
-    public bool Add(byte[] place)
+    public bool Add(byte[] storageKey)
     {
         lock (_gate)
         {
-            if (_bytes < mostBytes && _places.Add(place))
+            if (_bytes < maxBytes && _keys.Add(storageKey))
             {
-                _bytes += Overhead + place.Length;
-                _order.Enqueue(place);
+                _bytes += Overhead + storageKey.Length;
+                _order.Enqueue(storageKey);
             }
 
-            return _places.Contains(place);
+            return _keys.Contains(storageKey);
         }
     }
 
@@ -49,31 +49,31 @@ internal sealed class Hints(long mostBytes = 16 << 20)
     /// Removes the oldest hints. Call it before reading their rows, so that a write that is missed meanwhile becomes a
     /// new hint.
     /// </summary>
-    public List<byte[]> Take(int most)
+    public List<byte[]> Take(int maxCount)
     {
         lock (_gate)
         {
             var taken = new List<byte[]>();
-            while (taken.Count < most && _order.TryDequeue(out var place))
+            while (taken.Count < maxCount && _order.TryDequeue(out var storageKey))
             {
-                _places.Remove(place);
-                _bytes -= Overhead + place.Length;
-                taken.Add(place);
+                _keys.Remove(storageKey);
+                _bytes -= Overhead + storageKey.Length;
+                taken.Add(storageKey);
             }
 
-            _taken = taken.Count;
+            _inFlight = taken.Count;
             return taken;
         }
     }
 
     /// <summary>Ends a delivery, and puts back the hints that were not delivered.</summary>
     /// <returns>False if one did not fit.</returns>
-    public bool Return(List<byte[]> left)
+    public bool Return(List<byte[]> undelivered)
     {
         lock (_gate)
         {
-            _taken = 0;
-            return left.TrueForAll(Add);
+            _inFlight = 0;
+            return undelivered.TrueForAll(Add);
         }
     }
 }

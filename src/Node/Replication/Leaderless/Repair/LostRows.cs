@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </summary>
 internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider time, ILogger logger)
 {
-    private const string Prefix = LocalCopy.FolderName + ".lost-";
+    private const string Prefix = LocalReplica.FolderName + ".lost-";
 
     /// <summary>The names of the files.</summary>
     public string[] Files => Directory.Exists(options.Data)
@@ -20,19 +20,19 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
         : [];
 
     /// <summary>Writes the live rows to a new file, and logs that. If there are none, no file is left.</summary>
-    /// <param name="copy">The replica.</param>
+    /// <param name="replica">The replica.</param>
     /// <param name="table">The table's id: the revision that created it.</param>
     /// <param name="ranges">The key ranges to save.</param>
     /// <param name="reason">Why they are saved.</param>
     /// <param name="since">Rows that were last written before this time are left out.</param>
     /// <exception cref="IOException">The disk is low, or has failed.</exception>
-    public void Save(LocalCopy copy, long table, IEnumerable<PlaceRange> ranges, string reason, long since = 0)
+    public void Save(LocalReplica replica, long table, IEnumerable<PlaceRange> ranges, string reason, long since = 0)
     {
         var now = time.GetUtcNow().ToUnixTimeMilliseconds();
         var path = Path.Combine(options.Data, $"{Prefix}{table}-{now}.json");
         try
         {
-            var rows = Read(copy, ranges, 1000 * now).Where(found => found.Row.Revision >= since);
+            var rows = Read(replica, ranges, 1000 * now).Where(found => found.Row.Revision >= since);
             if (Write(rows, path) is > 0 and var count)
             {
                 LogSaved(logger, reason, count, path);
@@ -77,8 +77,8 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
     }
 
     /// <summary>Whether a folder has any record of a table.</summary>
-    public static bool HasRecords(LocalCopy copy, long table) =>
-        RangesOf(table).SelectMany(range => CopyPage.ReadAll(copy, range)).Any(page => page.Rows.Count > 0);
+    public static bool HasRecords(LocalReplica replica, long table) =>
+        RangesOf(table).SelectMany(range => CopyPage.ReadAll(replica, range)).Any(page => page.Rows.Count > 0);
 
     private static void Write(Utf8JsonWriter json, byte[] key, ShownRow row)
     {
@@ -101,22 +101,22 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
     public static IEnumerable<PlaceRange> RangesOf(long table)
     {
         yield return PlaceRange.Of(table);
-        if (table < CopyKey.PlacedBefore)
+        if (table < StorageKeys.PlacedTableIdLimit)
         {
             yield return new PlaceRange(
-                CopyKey.Of(CopyKey.Partition(table, 0), []), CopyKey.Of(CopyKey.Partition(table + 1, 0), []));
+                StorageKeys.Of(StorageKeys.Partition(table, 0), []), StorageKeys.Of(StorageKeys.Partition(table + 1, 0), []));
         }
     }
 
     private static IEnumerable<(byte[] Key, ShownRow Row)> Read(
-        LocalCopy copy, IEnumerable<PlaceRange> ranges, long now) =>
+        LocalReplica replica, IEnumerable<PlaceRange> ranges, long now) =>
         from range in ranges
-        from page in CopyPage.ReadAll(copy, range)
+        from page in CopyPage.ReadAll(replica, range)
         from kept in page.Rows
-        let versions = CopyRecord.TryRead(kept.Record)
+        let versions = ReplicaRecord.TryRead(kept.Record)
         where versions is not null
         from row in ShownRow.Live(versions!, now)
-        select (kept.Place[CopyKey.TableLength..], row);
+        select (kept.StorageKey[StorageKeys.PrefixLength..], row);
 
     [LoggerMessage(1922, LogLevel.Warning,
         "{Reason}. This node's {Rows} rows are saved in {Path}, which 'raftctl import' reads")]

@@ -7,32 +7,32 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// tables, and recorded no fork. Any table that the folder had at startup was committed earlier. So if an up-to-date
 /// log has not reached the table's revision, the table is lost.
 /// </summary>
-internal sealed class LostTables(CopyParts parts, IStateMachine store)
+internal sealed class LostTables(CopyParts services, IStateMachine store)
 {
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(5);
 
     private volatile bool _isDone;
 
     /// <summary>Whether the folder may have such tables.</summary>
-    public bool IsDue => !_isDone && parts.Options is { Epoch: > 1, CatchUp: not null } && Ahead.Any();
+    public bool IsDue => !_isDone && services.Options is { Epoch: > 1, CatchUp: not null } && TablesAheadOfLog.Any();
 
-    private IEnumerable<long> Ahead => parts.Own.TablesAtStart
-        .Where(table => table > store.Applied.Revision && parts.Own.Open().Tables.Has(table));
+    private IEnumerable<long> TablesAheadOfLog => services.Local.TablesAtStart
+        .Where(table => table > store.Applied.Revision && services.Local.Open().Tables.Has(table));
 
     /// <summary>Saves their rows and drops them, before a new table gets one of their revisions.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
-        using var timeout = new CancellationTokenSource(_timeout, parts.Time);
+        using var timeout = new CancellationTokenSource(_timeout, services.Time);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop, timeout.Token);
-        if (!await parts.Options.CatchUp!(limit.Token).ConfigureAwait(false))
+        if (!await services.Options.CatchUp!(limit.Token).ConfigureAwait(false))
         {
             return;
         }
 
-        foreach (var table in Ahead)
+        foreach (var table in TablesAheadOfLog)
         {
-            await parts.Own.DropLostAsync(table).ConfigureAwait(false);
-            parts.Layouts.Reset();
+            await services.Local.DropLostAsync(table).ConfigureAwait(false);
+            services.Layouts.Reset();
         }
 
         _isDone = true;

@@ -14,104 +14,104 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// sweeps a share of the keys. A placed partition is swept by its first owner, and only its owners get the tombstone;
 /// the other members must confirm that they have had no hinted row of it since that generation started.
 /// </summary>
-internal sealed class TombstoneSweep(CopyParts parts, CopyServer server)
+internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
 {
     /// <summary>
     /// The maximum number of tombstones that a pass marks. Each takes eight bytes, and those of two passes are in
     /// memory.
     /// </summary>
-    private static readonly long _mostMarks = MemoryPlan.OfProcess.SweepMarks;
+    private static readonly long _maxMarks = MemoryPlan.OfProcess.SweepMarks;
 
     private List<ulong> _marks = [];
-    private long _markedIn;
-    private long _kept;
+    private long _markGeneration;
+    private long _remaining;
 
     /// <summary>How many tombstones the last pass left in this replica.</summary>
-    public long Kept => Volatile.Read(ref _kept);
+    public long RemainingTombstones => Volatile.Read(ref _remaining);
 
     /// <summary>Makes one pass over all tables. Only one may run at a time.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
-        var all = parts.Gossip.Holders;
-        var tables = all.Own < 0 ? parts.Tables.Placed : parts.Tables.Leaderless;
+        var members = services.Gossip.Membership;
+        var tables = members.LocalIndex < 0 ? services.Tables.Placed : services.Tables.Leaderless;
         if (tables.Count == 0)
         {
             return;
         }
 
-        Invariant.Holds(_markedIn <= parts.Gossip.Facts.Generation, "only a generation that has begun is required");
+        Invariant.Holds(_markGeneration <= services.Gossip.State.Generation, "only a generation that has begun is required");
         // From now on, reject records that were read before the last pass marked its tombstones.
-        parts.Gossip.Raise(parts.Gossip.Facts with { LeastGeneration = _markedIn });
+        services.Gossip.Merge(services.Gossip.State with { MinGeneration = _markGeneration });
         var first = tables.First().Created;
         // Removing tombstones needs every member to respond. Freeing the values of expired rows needs only a majority.
-        var now = AwaitsFormerDisks() ? null : await PingAsync(all, first, stop).ConfigureAwait(false);
-        var agreed = now ?? await TimeOfMajorityAsync(all, first, stop).ConfigureAwait(false);
+        var timeOfAll = AwaitsFormerDisks() ? null : await PingAsync(members, first, stop).ConfigureAwait(false);
+        var agreedTime = timeOfAll ?? await TimeOfMajorityAsync(members, first, stop).ConfigureAwait(false);
         var marks = new List<ulong>();
-var kept = 0L;
+var remainingTombstones = 0L;
         foreach (var (table, partition) in tables.SelectMany(Partitions.Of, (table, partition) => (table, partition)))
         {
-            var copy = await parts.Own.OpenAsync(table.Created).ConfigureAwait(false);
-var holders = parts.HoldersOf(partition);
-            var swept = new Swept(all, partition, holders, parts.Check(table, default) is not null);
-            for (var left = PlaceRange.Of(partition); !left.IsEmpty && holders.Own >= 0;)
+            var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
+var replicaSet = services.ReplicasOf(partition);
+            var swept = new Swept(members, partition, replicaSet, services.Check(table, default) is not null);
+            for (var unscanned = PlaceRange.Of(partition); !unscanned.IsEmpty && replicaSet.LocalIndex >= 0;)
             {
-                var generation = parts.Gossip.Facts.Generation;
-var at = agreed ?? parts.Clock.Now;
-                var page = CopyPage.Read(copy, left);
+                var generation = services.Gossip.State.Generation;
+var at = agreedTime ?? services.Clock.Now;
+                var page = CopyPage.Read(replica, unscanned);
                 var dead = page.Rows.Where(
-                    row => parts.Measures.Read(row.Record) is { } read && Tombstones.IsDead(read, at)).ToList();
-                if (agreed is not null)
+                    row => services.Metrics.Read(row.Record) is { } read && Tombstones.IsDead(read, at)).ToList();
+                if (agreedTime is not null)
                 {
-                    await ExpiredValues.RemoveAsync(copy, table.Definition.Conflicts, dead).ConfigureAwait(false);
+                    await ExpiredValues.RemoveAsync(replica, table.Definition.Conflicts, dead).ConfigureAwait(false);
                 }
 
                 var marked = marks.Count;
-                var forgotten = now is null
+                var forgotten = timeOfAll is null
                     ? 0
-                    : await SweepAsync(swept, dead.FindAll(swept.IsOwn), marks, generation, stop)
+                    : await SweepAsync(swept, dead.FindAll(swept.IsResponsibleFor), marks, generation, stop)
                         .ConfigureAwait(false);
                 if (forgotten is null)
                 {
                     // A rejection affects only this page. But once a member is unreachable, the pass removes nothing
                     // more.
                     marks.RemoveRange(marked, marks.Count - marked);
-                    now = await PingAsync(all, table.Created, stop).ConfigureAwait(false) is null ? null : now;
+                    timeOfAll = await PingAsync(members, table.Created, stop).ConfigureAwait(false) is null ? null : timeOfAll;
                 }
 
-                kept += dead.Count - (forgotten ?? 0);
-                left = left.Behind(page.Range);
-                await parts.ComparePace.PaceAsync(page.Bytes, stop).ConfigureAwait(false);
+                remainingTombstones += dead.Count - (forgotten ?? 0);
+                unscanned = unscanned.After(page.Range);
+                await services.CompareRateLimit.PaceAsync(page.Bytes, stop).ConfigureAwait(false);
             }
         }
 
-        Volatile.Write(ref _kept, kept);
-        if (now is not null)
+        Volatile.Write(ref _remaining, remainingTombstones);
+        if (timeOfAll is not null)
         {
             marks.Sort();
             // Start a generation even without marks, because replicas detect a rollback by the generations.
-            _marks = await BeginGenerationAsync(all, first, stop).ConfigureAwait(false) ? marks : [];
+            _marks = await StartGenerationAsync(members, first, stop).ConfigureAwait(false) ? marks : [];
         }
     }
 
     /// <summary>
     /// After a recovery, the other disks count as unreachable members until an operator resumes the moves.
     /// </summary>
-    private bool AwaitsFormerDisks() => parts.Tables.Placed.Any(table =>
-        parts.Layouts.Of(table.Created) is { } layout && parts.Layouts.Settings.Holds(layout, parts.Options.Epoch));
+    private bool AwaitsFormerDisks() => services.Tables.Placed.Any(table =>
+        services.Layouts.Of(table.Created) is { } layout && services.Layouts.Settings.AwaitsResume(layout, services.Options.Epoch));
 
     /// <summary>Starts a generation above every member's, and announces it to them.</summary>
-    private async Task<bool> BeginGenerationAsync(CopyHolders all, long table, CancellationToken stop)
+    private async Task<bool> StartGenerationAsync(CopyHolders members, long table, CancellationToken stop)
     {
-        if (await PingAsync(all, table, stop).ConfigureAwait(false) is null)
+        if (await PingAsync(members, table, stop).ConfigureAwait(false) is null)
         {
             return false;
         }
 
-        var next = parts.Gossip.Facts.Generation + 1;
-        parts.Gossip.Raise(parts.Gossip.Facts with { Generation = next });
-        var isTold = await PingAsync(all, table, stop).ConfigureAwait(false) is not null;
-        _markedIn = isTold ? next : _markedIn;
-        return isTold;
+        var next = services.Gossip.State.Generation + 1;
+        services.Gossip.Merge(services.Gossip.State with { Generation = next });
+        var isAnnounced = await PingAsync(members, table, stop).ConfigureAwait(false) is not null;
+        _markGeneration = isAnnounced ? next : _markGeneration;
+        return isAnnounced;
     }
 
     /// <returns>How many tombstones were removed; null if a member did not respond.</returns>
@@ -124,10 +124,10 @@ var at = agreed ?? parts.Clock.Now;
         }
 
         var mayForget = !dead.Exists(row => _marks.BinarySearch(swept.MarkOf(row)) >= 0)
-            || await HadNoStraysAsync(swept, stop).ConfigureAwait(false);
-        if (await AskAsync(swept, dead.ConvertAll(row => CopyRequest.Read(row.Place, row.Record)), stop,
+            || await HadNoHintedRowsAsync(swept, stop).ConfigureAwait(false);
+        if (await SendToAllAsync(swept, dead.ConvertAll(row => CopyRequest.Read(row.StorageKey, row.Record)), stop,
             keepsRecords: false).ConfigureAwait(false)
-            is not { } answers)
+            is not { } responses)
         {
             return null;
         }
@@ -137,102 +137,102 @@ var floor = 0L;
         foreach (var (at, row) in dead.Index())
         {
             // A tombstone can go if the last pass marked it, and every replica has either the same record or none.
-            var isRipe = mayForget && _marks.BinarySearch(swept.MarkOf(row)) >= 0
-                && answers.TrueForAll(member => member[at].Record.IsEmpty);
-            if (isRipe && Tombstones.WithoutColumns(row.Record) is { } bare)
+            var isRemovable = mayForget && _marks.BinarySearch(swept.MarkOf(row)) >= 0
+                && responses.TrueForAll(member => member[at].Record.IsEmpty);
+            if (isRemovable && Tombstones.WithoutColumns(row.Record) is { } bare)
             {
-                requests.Add(CopyRequest.Write(row.Place, bare, generation));
+                requests.Add(CopyRequest.Write(row.StorageKey, bare, generation));
                 marks.Add(swept.MarkOf(row with { Record = bare }));
             }
-            else if (isRipe)
+            else if (isRemovable)
             {
-                floor = Math.Max(floor, Tombstones.Latest(CopyRecord.Read(row.Record).Seen));
-                requests.Add(new CopyRequest(CopyQuestion.Forget, row.Place, CopyRecord.HashOf(row.Record), default));
+                floor = Math.Max(floor, Tombstones.Latest(ReplicaRecord.Read(row.Record).Seen));
+                requests.Add(new CopyRequest(ReplicaRequestKind.Forget, row.StorageKey, ReplicaRecord.HashOf(row.Record), default));
             }
-            else if (marks.Count < _mostMarks)
+            else if (marks.Count < _maxMarks)
             {
                 marks.Add(swept.MarkOf(row));
-                if (answers.Exists(member => member[at].Reply != CopyReply.Same))
+                if (responses.Exists(member => member[at].Kind != ReplicaResponseKind.Same))
                 {
-                    requests.Add(CopyRequest.Write(row.Place, row.Record, generation));
+                    requests.Add(CopyRequest.Write(row.StorageKey, row.Record, generation));
                 }
             }
         }
 
-        parts.Gossip.Raise(parts.Gossip.Facts with { Floor = floor });
-        return await AskAsync(swept, requests, stop).ConfigureAwait(false) is null
+        services.Gossip.Merge(services.Gossip.State with { TimestampFloor = floor });
+        return await SendToAllAsync(swept, requests, stop).ConfigureAwait(false) is null
             ? null
-            : requests.Count(request => request.Question == CopyQuestion.Forget);
+            : requests.Count(request => request.Kind == ReplicaRequestKind.Forget);
     }
 
     /// <summary>
     /// Whether no other member has had hinted rows of a partition since the marks. Having none now is not enough: one
     /// that was delivered since may still be in flight.
     /// </summary>
-    private async Task<bool> HadNoStraysAsync(Swept swept, CancellationToken stop)
+    private async Task<bool> HadNoHintedRowsAsync(Swept swept, CancellationToken stop)
     {
 #if CHAOS
-        if (StateMachine.Mutant.Is(StateMachine.PlacementMutants.SweepIgnoresStrays))
+        if (StateMachine.Mutant.Is(StateMachine.PlacementMutants.SweepIgnoresHintedRows))
         {
             return true;
         }
 #endif
-        CopyRequest[] question =
-            [CopyRequest.About(CopyQuestion.Ping, swept.Partition),
-                CopyRequest.About(CopyQuestion.Strays, swept.Partition)];
-        var others = swept.Holders.IsPlaced
-            ? swept.All.Nodes.Concat(swept.All.Learners).Except(swept.Holders.Nodes)
+        CopyRequest[] requests =
+            [CopyRequest.ForTable(ReplicaRequestKind.Ping, swept.Partition),
+                CopyRequest.ForTable(ReplicaRequestKind.Strays, swept.Partition)];
+        var others = swept.ReplicaSet.IsPlaced
+            ? swept.Members.Nodes.Concat(swept.Members.Learners).Except(swept.ReplicaSet.Nodes)
             : [];
-        var answers = await Task.WhenAll(others.Select(node => server.AskAsync(node, question, stop)))
+        var responses = await Task.WhenAll(others.Select(node => server.RequestAsync(node, requests, stop)))
             .ConfigureAwait(false);
-        return Array.TrueForAll(answers, told => told is not null && Strays.GenerationOf(told[1]) < _markedIn);
+        return Array.TrueForAll(responses, reply => reply is not null && HintedRowDelivery.GenerationOf(reply[1]) < _markGeneration);
     }
 
     /// <summary>Exchanges the gossip state with every member.</summary>
     /// <returns>
     /// The time of the slowest clock, so that one fast clock removes no row; null if a member did not respond.
     /// </returns>
-    private async Task<long?> PingAsync(CopyHolders all, long table, CancellationToken stop) =>
-        (await AskAsync(all, [CopyRequest.About(CopyQuestion.Ping, table)], stop).ConfigureAwait(false))?.Min(
+    private async Task<long?> PingAsync(CopyHolders members, long table, CancellationToken stop) =>
+        (await SendToAllAsync(members, [CopyRequest.ForTable(ReplicaRequestKind.Ping, table)], stop).ConfigureAwait(false))?.Min(
             member => PingReply.Of(member[0]).Time);
 
     /// <summary>The time of the slowest clock among the responding voters; null if they are no majority.</summary>
-    private async Task<long?> TimeOfMajorityAsync(CopyHolders all, long table, CancellationToken stop)
+    private async Task<long?> TimeOfMajorityAsync(CopyHolders members, long table, CancellationToken stop)
     {
-        CopyRequest[] ping = [CopyRequest.About(CopyQuestion.Ping, table)];
-        var answers = await Task.WhenAll(all.Nodes.Select(node => server.AskAsync(node, ping, stop)))
+        CopyRequest[] ping = [CopyRequest.ForTable(ReplicaRequestKind.Ping, table)];
+        var responses = await Task.WhenAll(members.Nodes.Select(node => server.RequestAsync(node, ping, stop)))
             .ConfigureAwait(false);
-        var times = answers.OfType<CopyAnswer[]>().Select(answer => PingReply.Of(answer[0]).Time).ToList();
-        return times.Count >= all.Majority ? times.Min() : null;
+        var times = responses.OfType<CopyAnswer[]>().Select(response => PingReply.Of(response[0]).Time).ToList();
+        return times.Count >= members.Majority ? times.Min() : null;
     }
 
     /// <summary>Sends requests to all replicas that get a partition's tombstones.</summary>
-    private async Task<List<CopyAnswer[]>?> AskAsync(
+    private async Task<List<CopyAnswer[]>?> SendToAllAsync(
         Swept swept, List<CopyRequest> requests, CancellationToken stop, bool keepsRecords = true)
     {
-        var (all, partition, holders, _) = swept;
-        if (!holders.IsPlaced)
+        var (members, partition, replicaSet, _) = swept;
+        if (!replicaSet.IsPlaced)
         {
-            return await AskAsync(all, requests, stop, keepsRecords).ConfigureAwait(false);
+            return await SendToAllAsync(members, requests, stop, keepsRecords).ConfigureAwait(false);
         }
 
         // The first owner is this node, so it comes last.
-        var answers = new List<CopyAnswer[]>();
-        for (var at = holders.Nodes.Length - 1; at >= 0; at--)
+        var responses = new List<CopyAnswer[]>();
+        for (var at = replicaSet.Nodes.Length - 1; at >= 0; at--)
         {
-            var told = await server.AskAsync(holders.Nodes[at], requests, stop, keepsRecords: keepsRecords)
+            var reply = await server.RequestAsync(replicaSet.Nodes[at], requests, stop, keepsRecords: keepsRecords)
                 .ConfigureAwait(false);
-            if (told is null || !Array.TrueForAll(told, answer => holders.IsFrom(at, answer)))
+            if (reply is null || !Array.TrueForAll(reply, response => replicaSet.IsFromExpectedDisk(at, response)))
             {
                 return null;
             }
 
-            answers.Add(told);
+            responses.Add(reply);
         }
 
-        return parts.HoldersOf(partition).Step == holders.Step
-            && parts.Gossip.Holders.Configuration == all.Configuration
-            ? answers
+        return services.ReplicasOf(partition).Step == replicaSet.Step
+            && services.Gossip.Membership.Configuration == members.Configuration
+            ? responses
             : null;
     }
 
@@ -240,15 +240,15 @@ var floor = 0L;
     /// Sends requests to every member. This node comes last, so after a failure it still has the tombstones that remain
     /// elsewhere.
     /// </summary>
-    private async Task<List<CopyAnswer[]>?> AskAsync(
-        CopyHolders all, List<CopyRequest> requests, CancellationToken stop, bool keepsRecords = true)
+    private async Task<List<CopyAnswer[]>?> SendToAllAsync(
+        CopyHolders members, List<CopyRequest> requests, CancellationToken stop, bool keepsRecords = true)
     {
-        var answers = new List<CopyAnswer[]>();
-        foreach (var node in all.Learners.Concat(all.Nodes).Where(node => node != parts.Options.Node).Append(
-            parts.Options.Node))
+        var responses = new List<CopyAnswer[]>();
+        foreach (var node in members.Learners.Concat(members.Nodes).Where(node => node != services.Options.Node).Append(
+            services.Options.Node))
         {
-            if (await server.AskAsync(node, requests, stop, keepsRecords: keepsRecords)
-                .ConfigureAwait(false) is not { } answered)
+            if (await server.RequestAsync(node, requests, stop, keepsRecords: keepsRecords)
+                .ConfigureAwait(false) is not { } responded)
             {
 #if CHAOS
                 if (StateMachine.Mutant.Is(StateMachine.Mutant.ForgetWhileAway))
@@ -260,25 +260,25 @@ var floor = 0L;
                 return null;
             }
 
-            answers.Add(answered);
+            responses.Add(responded);
         }
 
-        return parts.Gossip.Holders.Configuration == all.Configuration ? answers : null;
+        return services.Gossip.Membership.Configuration == members.Configuration ? responses : null;
     }
 
     /// <summary>The context of one partition in one pass.</summary>
-    private sealed record Swept(CopyHolders All, long Partition, HolderSet Holders, bool IsLoading)
+    private sealed record Swept(CopyHolders Members, long Partition, HolderSet ReplicaSet, bool IsLoading)
     {
         /// <summary>Whether this node is responsible for removing a tombstone.</summary>
-        public bool IsOwn(KeptRow row) => Holders.IsPlaced
-            ? Holders is { Own: 0, Next: 0 } && !IsLoading
-            : CopyRecord.HashOf(row.Place) % (ulong)Holders.Nodes.Length == (ulong)Holders.Own;
+        public bool IsResponsibleFor(KeptRow row) => ReplicaSet.IsPlaced
+            ? ReplicaSet is { LocalIndex: 0, Next: 0 } && !IsLoading
+            : ReplicaRecord.HashOf(row.StorageKey) % (ulong)ReplicaSet.Nodes.Length == (ulong)ReplicaSet.LocalIndex;
 
         /// <summary>
         /// The hash by which a tombstone is marked. In a placed partition it is valid only while the step and the
         /// members stay the same.
         /// </summary>
         public ulong MarkOf(KeptRow row) =>
-            CopyPage.HashOf(row) ^ (Holders.IsPlaced ? (ulong)(Holders.Step ^ (All.Configuration << 24)) : 0);
+            CopyPage.HashOf(row) ^ (ReplicaSet.IsPlaced ? (ulong)(ReplicaSet.Step ^ (Members.Configuration << 24)) : 0);
     }
 }

@@ -7,38 +7,38 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// of the remaining voters must have caught up since the last change, and the node itself must have fetched or
 /// delivered its rows.
 /// </summary>
-internal sealed class VoterGate(CopyParts parts, CopyServer server)
+internal sealed class VoterGate(CopyParts services, ReplicaServer server)
 {
-    private const string Look = "the nodes work on it, so retry; 'raftctl table copies TABLE' shows the replicas";
+    private const string Advice = "the nodes work on it, so retry; 'raftctl table copies TABLE' shows the replicas";
 
     /// <summary>How long one request waits for the replicas.</summary>
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
 
-    /// <inheritdoc cref="ICopyDuties.PrepareVoteChangeAsync"/>
+    /// <inheritdoc cref="IReplicaHandler.PrepareVoteChangeAsync"/>
     public async ValueTask<string?> PrepareAsync(string node, bool isAlive, CancellationToken cancellation)
     {
-        if (parts.Tables.OfVoters.Count == 0)
+        if (services.Tables.FullyReplicated.Count == 0)
         {
             return null;
         }
 
-        var all = parts.Gossip.Holders;
-        var staying = all.Nodes.Remove(node);
-        var newest = parts.Tables.OfVoters.Max(table => table.Created);
-        using var timeout = new CancellationTokenSource(_timeLimit, parts.Time);
+        var members = services.Gossip.Membership;
+        var staying = members.Nodes.Remove(node);
+        var newest = services.Tables.FullyReplicated.Max(table => table.Created);
+        using var timeout = new CancellationTokenSource(_timeLimit, services.Time);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation, timeout.Token);
-        var ready = isAlive ? AwaitAsync(node, CopyRequest.About(CopyQuestion.Prepare, newest), limit.Token) : Task.FromResult(true);
+        var ready = isAlive ? PollUntilAsync(node, CopyRequest.ForTable(ReplicaRequestKind.Prepare, newest), limit.Token) : Task.FromResult(true);
 
         // Majorities overlap across only one change. So a majority must have everything that was acknowledged before
         // the last one.
-        var settled = 0;
-        var question = CopyRequest.About(CopyQuestion.Settled, newest);
-        var answers = staying.Select(other => AwaitAsync(other, question, limit.Token)).ToList();
-        await foreach (var answer in Task.WhenEach(answers))
+        var caughtUp = 0;
+        var query = CopyRequest.ForTable(ReplicaRequestKind.Settled, newest);
+        var responses = staying.Select(other => PollUntilAsync(other, query, limit.Token)).ToList();
+        await foreach (var response in Task.WhenEach(responses))
         {
-            if (await answer.ConfigureAwait(false) && ++settled > staying.Length / 2)
+            if (await response.ConfigureAwait(false) && ++caughtUp > staying.Length / 2)
             {
                 break;
             }
@@ -46,16 +46,16 @@ internal sealed class VoterGate(CopyParts parts, CopyServer server)
 
         var isReady = await ready.ConfigureAwait(false);
         await limit.CancelAsync().ConfigureAwait(false);
-        if (settled <= staying.Length / 2)
+        if (caughtUp <= staying.Length / 2)
         {
-            var areSettled = await Task.WhenAll(answers).ConfigureAwait(false);
+            var areCaughtUp = await Task.WhenAll(responses).ConfigureAwait(false);
             return "too few replicas of the tables without a leader are complete and compared since the members changed "
-                + $"last, so this waits for {string.Join(", ", staying.Where((_, at) => !areSettled[at]))}: {Look}";
+                + $"last, so this waits for {string.Join(", ", staying.Where((_, at) => !areCaughtUp[at]))}: {Advice}";
         }
 
-        if (!isAlive && all.Nodes.Contains(node))
+        if (!isAlive && members.Nodes.Contains(node))
         {
-            LossWarnings.SilentVoter(parts.Logger, node);
+            LossWarnings.SilentVoter(services.Logger, node);
         }
 
         if (isReady)
@@ -63,40 +63,40 @@ internal sealed class VoterGate(CopyParts parts, CopyServer server)
 return null;
 }
 
-if (all.Nodes.Contains(node))
+if (members.Nodes.Contains(node))
 {
-return $"{node} has yet to deliver its rows of the tables without a leader: {Look}";
+return $"{node} has yet to deliver its rows of the tables without a leader: {Advice}";
 }
 
-return $"{node} has yet to be filled with the rows of the tables without a leader: {Look}";
+return $"{node} has yet to be filled with the rows of the tables without a leader: {Advice}";
     }
 
-    /// <inheritdoc cref="ICopyDuties.PrepareRemovalAsync"/>
+    /// <inheritdoc cref="IReplicaHandler.PrepareRemovalAsync"/>
     public async ValueTask<string?> PrepareRemovalAsync(string node, CancellationToken cancellation)
     {
-        if (parts.Tables.OfVoters is not [var table, ..])
+        if (services.Tables.FullyReplicated is not [var table, ..])
         {
             return null;
         }
 
-        using var timeout = new CancellationTokenSource(_timeLimit, parts.Time);
+        using var timeout = new CancellationTokenSource(_timeLimit, services.Time);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation, timeout.Token);
-        var ping = CopyRequest.About(CopyQuestion.Ping, table.Created);
-        return await AwaitAsync(node, ping, limit.Token, answer => !PingReply.Of(answer).OwesRows).ConfigureAwait(false)
+        var ping = CopyRequest.ForTable(ReplicaRequestKind.Ping, table.Created);
+        return await PollUntilAsync(node, ping, limit.Token, response => !PingReply.Of(response).HasUndeliveredRows).ConfigureAwait(false)
             ? null
-            : $"{node} has yet to deliver its rows of the tables without a leader: {Look}";
+            : $"{node} has yet to deliver its rows of the tables without a leader: {Advice}";
     }
 
-    private async Task<bool> AwaitAsync(
+    private async Task<bool> PollUntilAsync(
         string node, CopyRequest request, CancellationToken limit, Func<CopyAnswer, bool>? isEnough = null)
     {
         try
         {
-            while (await server.AskAsync(node, [request], limit, PeerChannel.CopyReads)
-                .ConfigureAwait(false) is not [var answer]
-                || isEnough?.Invoke(answer) == false)
+            while (await server.RequestAsync(node, [request], limit, PeerChannel.CopyReads)
+                .ConfigureAwait(false) is not [var response]
+                || isEnough?.Invoke(response) == false)
             {
-                await Task.Delay(_pause, parts.Time, limit).ConfigureAwait(false);
+                await Task.Delay(_pause, services.Time, limit).ConfigureAwait(false);
             }
 
             return true;

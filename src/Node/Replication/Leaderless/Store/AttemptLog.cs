@@ -26,23 +26,23 @@ internal sealed class AttemptLog(TimeProvider time)
 {
     /// <summary>Two generations of this size take about 2 MiB.</summary>
     private const int MaxReads = 32_768;
-    private const int MaxRepeats = 4096;
+    private const int MaxRetries = 4096;
 
     private readonly Lock _gate = new();
-    private readonly OrderedDictionary<ulong, long> _repeats = [];
+    private readonly OrderedDictionary<ulong, long> _retries = [];
     private Dictionary<ulong, long> _reads = [];
     private Dictionary<ulong, long> _olderReads = [];
     private long _readsSince = time.GetTimestamp();
 
     /// <summary>Since this timestamp, all reads are recorded, and the replicas and quorums have not changed.</summary>
     private long _horizon = time.GetTimestamp();
-    private bool _hasUnsavedRepeats;
+    private bool _hasUnsavedRetries;
 
     /// <summary>Records that an attempt reads a row.</summary>
     /// <returns>False if a later attempt was announced, so that this one must not continue.</returns>
     public bool TryRead(WriteAttempt attempt, ReadOnlySpan<byte> record)
     {
-        var state = CopyRecord.StateOf(record);
+        var state = ReplicaRecord.StateOf(record);
         lock (_gate)
         {
             if (IsSuperseded(attempt))
@@ -52,10 +52,10 @@ internal sealed class AttemptLog(TimeProvider time)
 
             if (_reads.Count == MaxReads)
             {
-                BeginGeneration();
+                StartGeneration();
             }
 
-            _ = _reads.TryAdd(attempt.Write, _olderReads.GetValueOrDefault(attempt.Write, state));
+            _ = _reads.TryAdd(attempt.WriteId, _olderReads.GetValueOrDefault(attempt.WriteId, state));
             return true;
         }
     }
@@ -65,31 +65,31 @@ internal sealed class AttemptLog(TimeProvider time)
     {
         lock (_gate)
         {
-            return _repeats.TryGetValue(attempt.Write, out var newest) && newest > attempt.AgeMs;
+            return _retries.TryGetValue(attempt.WriteId, out var newest) && newest > attempt.AgeMs;
         }
     }
 
     /// <summary>Records a retry. Its earlier attempts are rejected from now on.</summary>
-    /// <param name="question">
+    /// <param name="request">
     /// The encoded retry, followed by the milliseconds since the first attempt as an i64.
     /// </param>
     /// <returns><c>trace:u8, state:i64</c>, with the state of the row that an earlier attempt has read.</returns>
-    public byte[] Announce(ReadOnlySpan<byte> question)
+    public byte[] Announce(ReadOnlySpan<byte> request)
     {
-        var repeat = WriteAttempt.Read(question) ?? throw new InvalidDataException("a repeat has no id");
-        var age = BitConverter.ToInt64(question[^sizeof(long)..]);
+        var retry = WriteAttempt.Read(request) ?? throw new InvalidDataException("a repeat has no id");
+        var age = BitConverter.ToInt64(request[^sizeof(long)..]);
         lock (_gate)
         {
-            Add(repeat);
-            _hasUnsavedRepeats = true;
+            Add(retry);
+            _hasUnsavedRetries = true;
             if (time.GetElapsedTime(_horizon).TotalMilliseconds < age)
             {
-                return Answer(AttemptTrace.Unknown, 0);
+                return Respond(AttemptTrace.Unknown, 0);
             }
 
-            return _reads.TryGetValue(repeat.Write, out var state) || _olderReads.TryGetValue(repeat.Write, out state)
-                ? Answer(AttemptTrace.Read, state)
-                : Answer(AttemptTrace.None, 0);
+            return _reads.TryGetValue(retry.WriteId, out var state) || _olderReads.TryGetValue(retry.WriteId, out state)
+                ? Respond(AttemptTrace.Read, state)
+                : Respond(AttemptTrace.None, 0);
         }
     }
 
@@ -97,7 +97,7 @@ internal sealed class AttemptLog(TimeProvider time)
     /// Called when the replicas or quorums change: earlier attempts may have read other replicas, so nothing is known
     /// about them.
     /// </summary>
-    public void MoveHorizon()
+    public void ResetHorizon()
     {
         lock (_gate)
         {
@@ -112,40 +112,40 @@ internal sealed class AttemptLog(TimeProvider time)
     {
         lock (_gate)
         {
-            if (!_hasUnsavedRepeats)
+            if (!_hasUnsavedRetries)
             {
                 return null;
             }
 
-            _hasUnsavedRepeats = false;
-            return [.. _repeats.SelectMany(repeat => new WriteAttempt(repeat.Key, repeat.Value).Encode())];
+            _hasUnsavedRetries = false;
+            return [.. _retries.SelectMany(retry => new WriteAttempt(retry.Key, retry.Value).Encode())];
         }
     }
 
     /// <summary>Loads what <see cref="TakeUnsaved"/> returned in an earlier process.</summary>
-    public void Load(ReadOnlySpan<byte> note)
+    public void Load(ReadOnlySpan<byte> saved)
     {
         lock (_gate)
         {
-            foreach (var repeat in MemoryMarshal.Cast<byte, WriteAttempt>(note))
+            foreach (var retry in MemoryMarshal.Cast<byte, WriteAttempt>(saved))
             {
-                Add(repeat);
+                Add(retry);
             }
         }
     }
 
-    private static byte[] Answer(AttemptTrace trace, long state) => [(byte)trace, .. BitConverter.GetBytes(state)];
+    private static byte[] Respond(AttemptTrace trace, long state) => [(byte)trace, .. BitConverter.GetBytes(state)];
 
-    private void Add(WriteAttempt repeat)
+    private void Add(WriteAttempt retry)
     {
-        _repeats[repeat.Write] = Math.Max(repeat.AgeMs, _repeats.GetValueOrDefault(repeat.Write));
-        if (_repeats.Count > MaxRepeats)
+        _retries[retry.WriteId] = Math.Max(retry.AgeMs, _retries.GetValueOrDefault(retry.WriteId));
+        if (_retries.Count > MaxRetries)
         {
-            _repeats.RemoveAt(0);
+            _retries.RemoveAt(0);
         }
     }
 
-    private void BeginGeneration()
+    private void StartGeneration()
     {
         if (_olderReads.Count > 0)
         {

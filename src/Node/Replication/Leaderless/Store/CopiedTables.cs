@@ -44,13 +44,13 @@ internal sealed record CopiedTables(ImmutableSortedDictionary<long, Completeness
     public Completeness CompletenessOf(long partition)
     {
 #if CHAOS
-        if (StateMachine.Mutant.Is(StateMachine.Mutant.IncompleteCopyAnswers))
+        if (StateMachine.Mutant.Is(StateMachine.Mutant.IncompleteCopyResponses))
         {
             return Completeness.Complete;
         }
 
 #endif
-        return CopyKey.IsPlaced(partition) ? Completeness.Complete : States.GetValueOrDefault(partition);
+        return StorageKeys.IsPlaced(partition) ? Completeness.Complete : States.GetValueOrDefault(partition);
     }
 
     /// <summary>Returns a copy in which a table has this completeness.</summary>

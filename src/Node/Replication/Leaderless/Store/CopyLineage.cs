@@ -13,7 +13,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="Ancestors">The newest first. A restored cluster has none, since its rows come from the backup.</param>
 internal sealed record CopyLineage(ulong History, ImmutableArray<Ancestor> Ancestors)
 {
-    private const string FileName = LocalCopy.FolderName + ".history";
+    private const string FileName = LocalReplica.FolderName + ".history";
 
     /// <summary>Every frame between replicas carries the ancestors.</summary>
     private const int MaxAncestors = 8;
@@ -22,29 +22,29 @@ internal sealed record CopyLineage(ulong History, ImmutableArray<Ancestor> Ances
     private const ulong Unrecorded = ulong.MaxValue;
 
     /// <summary>The last revision that a folder has in common with this history; 0 for none.</summary>
-    /// <param name="note">The folder's metadata.</param>
+    /// <param name="metadata">The folder's metadata.</param>
     /// <param name="hasRunHere">Whether an older version may have run it in this node's data folder.</param>
-    public long SharedWith(FolderNote note, bool hasRunHere)
+    public long LastSharedRevision(FolderNote metadata, bool hasRunHere)
     {
-        if (note.History == History)
+        if (metadata.History == History)
         {
             return long.MaxValue;
         }
 
-        var at = IndexOf(note.History);
+        var at = IndexOf(metadata.History);
         if (at < 0)
         {
             at = IndexOf(Unrecorded);
         }
 
-        if (note.IsExact || (at < 0 && !hasRunHere))
+        if (metadata.IsExact || (at < 0 && !hasRunHere))
         {
             return at < 0 ? 0 : Ancestors[at].Revision;
         }
 
         // The folder has run past every fork that is not later than its configuration.
         var passed = at < 0 ? Ancestors : Ancestors[..(at + 1)];
-        var ahead = passed.Where(ancestor => ancestor.Index > note.Facts.Holders.Configuration).ToList();
+        var ahead = passed.Where(ancestor => ancestor.Index > metadata.GossipState.Members.Configuration).ToList();
         if (ahead.Count > 0)
         {
             return ahead[^1].Revision;
@@ -79,9 +79,9 @@ internal sealed record CopyLineage(ulong History, ImmutableArray<Ancestor> Ances
     };
 
     /// <summary>Reads the lineage in a data folder; null when it has none.</summary>
-    public static CopyLineage? Load(string data)
+    public static CopyLineage? Load(string dataFolder)
     {
-        var path = Path.Combine(data, FileName);
+        var path = Path.Combine(dataFolder, FileName);
         try
         {
             var reader = new FrameReader(File.ReadAllBytes(path));
@@ -95,12 +95,12 @@ internal sealed record CopyLineage(ulong History, ImmutableArray<Ancestor> Ances
     }
 
     /// <summary>Replaces the lineage in a data folder.</summary>
-    public void Save(string data)
+    public void Save(string dataFolder)
     {
         using var bytes = new MemoryStream();
         using var writer = new BinaryWriter(bytes);
         Write(writer);
-        DurableFile.Replace(Path.Combine(data, FileName), bytes.ToArray());
+        DurableFile.Replace(Path.Combine(dataFolder, FileName), bytes.ToArray());
     }
 
     /// <summary>Writes it, as docs/internals/formats/copies.md describes.</summary>

@@ -23,7 +23,7 @@ internal sealed record CopyMachine
     public Func<string, IRaftLog>? OpenLog { get; init; }
 
     /// <summary>Opens a replica's store in a folder.</summary>
-    public Func<string, RowStoreOptions, CopyStore> OpenStore { get; init; } = CopyStore.Open;
+    public Func<string, RowStoreOptions, ReplicaStore> OpenStore { get; init; } = ReplicaStore.Open;
 
     /// <summary>Runs a batch of a replica's writes later; null gives each replica a thread for them.</summary>
     public Action<Action>? ScheduleWrites { get; init; }

@@ -13,25 +13,25 @@ internal sealed record CopyState(long Rows, long Deleted, ulong Hash, bool IsCom
     /// <summary>
     /// How many hinted rows it has, of partitions that it does not own; null for a table that all voters store.
     /// </summary>
-    public long? Strays { get; init; }
+    public long? HintedRows { get; init; }
 
     /// <summary>
     /// Counts the first page of a range, and encodes the result: <c>rows:i64, deleted:i64, hash:u64, the key at which
     /// the rest starts</c>.
     /// </summary>
-    public static byte[] Count(LocalCopy copy, PlaceRange range, long now)
+    public static byte[] Count(LocalReplica replica, PlaceRange range, long now)
     {
-        var page = CopyPage.Read(copy, range);
+        var page = CopyPage.Read(replica, range);
         var rows = page.Rows.LongCount(
-            row => CopyRecord.TryRead(row.Record)?.Versions.Any(version => Tombstones.IsLive(version, now)) ?? true);
+            row => ReplicaRecord.TryRead(row.Record)?.Versions.Any(version => Tombstones.IsLive(version, now)) ?? true);
         return [.. BitConverter.GetBytes(rows), .. BitConverter.GetBytes(page.Rows.Count - rows), .. BitConverter.GetBytes(page.Hash()), .. page.Range.To];
     }
 
     /// <summary>Adds a page that a replica has counted with <see cref="Count"/>.</summary>
-    public CopyState With(CopyAnswer answer, out byte[] next)
+    public CopyState With(CopyAnswer response, out byte[] next)
     {
-        var reader = new FrameReader(answer.Record.Span);
-        var sum = new CopyState(Rows + reader.Int64(), Deleted + reader.Int64(), unchecked(Hash + reader.UInt64()), IsComplete && answer.Completeness != Completeness.Incomplete);
+        var reader = new FrameReader(response.Record.Span);
+        var sum = new CopyState(Rows + reader.Int64(), Deleted + reader.Int64(), unchecked(Hash + reader.UInt64()), IsComplete && response.Completeness != Completeness.Incomplete);
         next = reader.Bytes(reader.Remaining).ToArray();
         return sum;
     }

@@ -13,23 +13,23 @@ internal static class ExpiredValues
     /// <summary>
     /// Replaces the records of dead rows by records without values, which win over the originals in every merge.
     /// </summary>
-    /// <param name="copy">The replica.</param>
+    /// <param name="replica">The replica.</param>
     /// <param name="rule">The table's conflict rule.</param>
     /// <param name="dead">Rows without a live version. Changed ones are updated in this list.</param>
-    public static async Task RemoveAsync(LocalCopy copy, ConflictRule rule, List<KeptRow> dead)
+    public static async Task RemoveAsync(LocalReplica replica, ConflictRule rule, List<KeptRow> dead)
     {
         var writes = new List<CopyWrite>();
         for (var at = 0; at < dead.Count; at++)
         {
-            var (place, record) = dead[at];
-            if (TombstoneOf(CopyRecord.Read(record), rule) is { } bare)
+            var (storageKey, record) = dead[at];
+            if (TombstoneOf(ReplicaRecord.Read(record), rule) is { } tombstone)
             {
-                writes.Add(new CopyWrite(place, kept => kept.Span.SequenceEqual(record) ? bare : kept));
-                dead[at] = new KeptRow(place, bare);
+                writes.Add(new CopyWrite(storageKey, stored => stored.Span.SequenceEqual(record) ? tombstone : stored));
+                dead[at] = new KeptRow(storageKey, tombstone);
             }
         }
 
-        await copy.ApplyAsync(writes).ConfigureAwait(false);
+        await replica.ApplyAsync(writes).ConfigureAwait(false);
     }
 
     /// <summary>
@@ -44,7 +44,7 @@ internal static class ExpiredValues
         }
 
         return rule == ConflictRule.Newest
-            ? CopyRecord.Encode(Tombstones.WithoutValue(row.Newest!))
-            : CopyRecord.Encode(RowVersions.Of(row.Seen, row.Versions.Select(Tombstones.WithoutValue)));
+            ? ReplicaRecord.Encode(Tombstones.WithoutValue(row.Newest!))
+            : ReplicaRecord.Encode(RowVersions.Of(row.Seen, row.Versions.Select(Tombstones.WithoutValue)));
     }
 }

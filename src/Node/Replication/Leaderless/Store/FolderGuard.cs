@@ -11,10 +11,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// tombstones the others have forgotten. Thread-safe.
 /// </summary>
 internal sealed partial class FolderGuard(
-    LeaderlessOptions options, ICopyHolders holders, TableRouter tables, OwnCopy own, Gossip gossip, Layouts layouts,
+    LeaderlessOptions options, IReplicaNodes nodes, TableRouter tables, LocalReplicaManager local, Gossip gossip, LayoutCache layouts,
     ILogger logger)
 {
-    private readonly PeerMarks _marks = new(own);
+    private readonly PeerMarks _marks = new(local);
     private readonly Lock _gate = new();
 
     /// <summary>The nodes that have reported no lineage.</summary>
@@ -22,23 +22,23 @@ internal sealed partial class FolderGuard(
     private volatile CopyLineage? _lineage = CopyLineage.Load(options.Data);
     private volatile bool _hasMetOlderNode;
 
-    private CopyLineage? Lineage => _lineage is { } known && known.History == holders.HistoryId ? known : null;
+    private CopyLineage? Lineage => _lineage is { } known && known.History == nodes.HistoryId ? known : null;
 
     /// <summary>
     /// Encodes the prefix of a frame to a node: the gossip state, and this node's <see cref="FrameSender"/>.
     /// </summary>
     /// <param name="node">The receiver; null if it has not sent its name.</param>
     public byte[] EncodeFor(string? node) => new FrameSender(
-        options.Node, holders.HistoryId, own.Open().Mark, node is null ? default : _marks.Of(node), Lineage)
-        .EncodeBehind(gossip.Encoded);
+        options.Node, nodes.HistoryId, local.Open().Mark, node is null ? default : _marks.Of(node), Lineage)
+        .EncodeAfter(gossip.Encoded);
 
     /// <summary>Checks and applies what <see cref="EncodeFor"/> wrote on another node.</summary>
-    /// <returns>The sender, for <see cref="Remember"/>; null for a node before 0.4.0.</returns>
+    /// <returns>The sender, for <see cref="RememberMark"/>; null for a node before 0.4.0.</returns>
     /// <exception cref="InvalidDataException">The frame must be ignored.</exception>
-    public async ValueTask<FrameSender?> HearAsync(ReadOnlyMemory<byte> encoded)
+    public async ValueTask<FrameSender?> ReceiveAsync(ReadOnlyMemory<byte> encoded)
     {
-        var (facts, sender) = Read(encoded.Span);
-        if (sender is not null && sender.History != holders.HistoryId)
+        var (gossipState, sender) = Read(encoded.Span);
+        if (sender is not null && sender.History != nodes.HistoryId)
         {
             throw new InvalidDataException($"{sender.Node} knows another history of the cluster than this node");
         }
@@ -49,17 +49,17 @@ internal sealed partial class FolderGuard(
             throw new InvalidDataException("this node has yet to sort out its replicas of a former history");
         }
 
-        if (gossip.HasMissedDeletes(facts))
+        if (gossip.HasMissedDeletes(gossipState))
         {
-            own.FailAsSetBack("was rolled back to an older state, and could bring deleted rows back");
+            local.FailAsRolledBack("was rolled back to an older state, and could bring deleted rows back");
         }
 
-        var copy = own.Open();
+        var replica = local.Open();
         // The sender remembers a write position that this folder has not reached, so the folder was rolled back. It
         // continues as a new disk.
-        if (sender is not null && copy.Lacks(sender.Yours) && !IsBeforeOwnRecovery(copy, sender.Yours))
+        if (sender is not null && replica.IsBehindMark(sender.ReceiverMark) && !PredatesRecoveryFromThisFolder(replica, sender.ReceiverMark))
         {
-            var isFirst = await copy.RenewAsync(sender.Yours).ConfigureAwait(false);
+            var isFirst = await replica.RenewAsync(sender.ReceiverMark).ConfigureAwait(false);
             layouts.Reset();
             if (isFirst)
             {
@@ -67,31 +67,31 @@ internal sealed partial class FolderGuard(
             }
         }
 
-        gossip.Hear(facts);
+        gossip.Receive(gossipState);
         return sender;
     }
 
     /// <summary>Decodes the gossip state from what <see cref="EncodeFor"/> wrote on another node.</summary>
-    public CopyFacts FactsOf(ReadOnlyMemory<byte> encoded) => Read(encoded.Span).Facts;
+    public CopyFacts GossipStateOf(ReadOnlyMemory<byte> encoded) => Read(encoded.Span).Facts;
 
     /// <summary>
     /// Remembers how far a sender has written. The previous mark must be sent to it first, so that it can detect a
     /// rollback.
     /// </summary>
-    public void Remember(FrameSender? sender)
+    public void RememberMark(FrameSender? sender)
     {
         if (sender is not null)
         {
-            _marks.Raise(sender.Node, sender.Own);
+            _marks.Raise(sender.Node, sender.SenderMark);
         }
     }
 
     /// <summary>Writes the other members' marks to the disk.</summary>
-    public Task KeepAsync() => _marks.KeepAsync(gossip.Members);
+    public Task PersistAsync() => _marks.PersistAsync(gossip.Members);
 
     /// <summary>The last revision that a folder which was set aside has in common with the cluster.</summary>
-    public long SharedWith(LocalCopy aside) =>
-        FolderNote.Of(aside, options.Node) is { } note ? FindFork(note, own.HasHeld(aside)) ?? 0 : 0;
+    public long LastSharedRevision(LocalReplica aside) =>
+        FolderNote.Of(aside, options.Node) is { } metadata ? FindFork(metadata, local.HasServed(aside)) ?? 0 : 0;
 
     /// <summary>Adopts a folder of a former history, and drops its tables that the cluster does not share.</summary>
     /// <returns>Whether the folder now belongs to this history.</returns>
@@ -102,30 +102,30 @@ internal sealed partial class FolderGuard(
             return true;
         }
 
-        if (FindFork(former, own.HasRunUnderOlderVersion) is not { } fork)
+        if (FindFork(former, local.HasRunUnderOlderVersion) is not { } fork)
         {
             return false;
         }
 
-        var copy = own.Open();
-        if (former.History != holders.HistoryId)
+        var replica = local.Open();
+        if (former.History != nodes.HistoryId)
         {
-            await own.DropAfterAsync(fork, former.IsExact).ConfigureAwait(false);
-            await copy.ForgetDropsAsync().ConfigureAwait(false);
+            await local.DropAfterAsync(fork, former.IsExact).ConfigureAwait(false);
+            await replica.ForgetDropsAsync().ConfigureAwait(false);
             layouts.Reset();
-            if (options.Epoch > 1 && holders.Holders is { Own: 0, Nodes.Length: 1 })
+            if (options.Epoch > 1 && nodes.Current is { LocalIndex: 0, Nodes.Length: 1 })
             {
-                await copy.NoteAsync(FolderNotes.Recovered, BitConverter.GetBytes(copy.Mark.Run)).ConfigureAwait(false);
+                await replica.StoreMetadataAsync(MetadataKeys.Recovered, BitConverter.GetBytes(replica.Mark.Run)).ConfigureAwait(false);
             }
         }
 
-        if (fork == long.MaxValue && !former.IsExact && options.Epoch > 1 && copy.Tables.States.Count > 0)
+        if (fork == long.MaxValue && !former.IsExact && options.Epoch > 1 && replica.Tables.States.Count > 0)
         {
             LogOlderRecovery(logger);
         }
 
-        gossip.Adopt(keepsFacts: copy.Tables.States.Count > 0);
-        await gossip.KeepAsync().ConfigureAwait(false);
+        gossip.Adopt(keepsState: replica.Tables.States.Count > 0);
+        await gossip.PersistAsync().ConfigureAwait(false);
         return true;
     }
 
@@ -133,24 +133,24 @@ internal sealed partial class FolderGuard(
     /// Whether a mark is from before an operator recovered the cluster from this folder, and so accepted the loss of
     /// what it lacked. Its node was then the only voter, so no other could refill it.
     /// </summary>
-    private static bool IsBeforeOwnRecovery(LocalCopy copy, FolderMark mark) =>
-        copy.FindNote(FolderNotes.Recovered) is { Length: > 0 } run && mark.Run < BitConverter.ToUInt64(run);
+    private static bool PredatesRecoveryFromThisFolder(LocalReplica replica, FolderMark mark) =>
+        replica.FindMetadata(MetadataKeys.Recovered) is { Length: > 0 } run && mark.Run < BitConverter.ToUInt64(run);
 
     /// <returns>The last revision that the folder shares with the cluster; null while that is unknown.</returns>
-    private long? FindFork(FolderNote note, bool hasRunHere)
+    private long? FindFork(FolderNote metadata, bool hasRunHere)
     {
-        if (note.History == holders.HistoryId)
+        if (metadata.History == nodes.HistoryId)
         {
             return long.MaxValue;
         }
 
         if (Lineage is { } lineage)
         {
-            return lineage.SharedWith(note, hasRunHere);
+            return lineage.LastSharedRevision(metadata, hasRunHere);
         }
 
         // No older version has run a cluster whose history has an id of its own.
-        if (options.Epoch == 1 && !note.IsExact && hasRunHere && holders.HistoryId == options.ClusterId)
+        if (options.Epoch == 1 && !metadata.IsExact && hasRunHere && nodes.HistoryId == options.ClusterId)
         {
             return tables.Leaderless.Count > 0 ? long.MaxValue : null;
         }
@@ -158,23 +158,23 @@ internal sealed partial class FolderGuard(
         if (options.Epoch == 1)
         {
             // A node with an empty log reports the plain cluster id until it has the first configuration.
-            return holders.HistoryId != options.ClusterId || tables.Leaderless.Count > 0 ? 0 : null;
+            return nodes.HistoryId != options.ClusterId || tables.Leaderless.Count > 0 ? 0 : null;
         }
 
         // A version before 0.4.0 has recovered the cluster, and has recorded no fork.
-        return _hasMetOlderNode || gossip.Holders.Others.All(_withoutLineage.ContainsKey) ? long.MaxValue : null;
+        return _hasMetOlderNode || gossip.Membership.Others.All(_withoutLineage.ContainsKey) ? long.MaxValue : null;
     }
 
     private (CopyFacts Facts, FrameSender? Sender) Read(ReadOnlySpan<byte> encoded)
     {
-        var (facts, same) = gossip.Current;
-        if (!encoded.StartsWith(same))
+        var (gossipState, expected) = gossip.Current;
+        if (!encoded.StartsWith(expected))
         {
-            facts = CopyFacts.Read(encoded, options.Node);
-            same = facts.Encode();
+            gossipState = CopyFacts.Read(encoded, options.Node);
+            expected = gossipState.Encode();
         }
 
-        return (facts, FrameSender.Read(encoded[Math.Min(same.Length, encoded.Length)..]));
+        return (gossipState, FrameSender.Read(encoded[Math.Min(expected.Length, encoded.Length)..]));
     }
 
     private void LearnLineage(FrameSender? sender)
@@ -188,12 +188,12 @@ internal sealed partial class FolderGuard(
         {
             _hasMetOlderNode = true;
         }
-        else if (sender.Lineage is { } told)
+        else if (sender.Lineage is { } received)
         {
             lock (_gate)
             {
-                own.Keep(told);
-                _lineage = told;
+                local.SaveLineage(received);
+                _lineage = received;
             }
         }
         else

@@ -5,25 +5,25 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// at that time.
 /// </summary>
 /// <param name="History">The id of the history.</param>
-/// <param name="Facts">The gossip state.</param>
+/// <param name="GossipState">The gossip state.</param>
 /// <param name="IsExact">
 /// Whether <paramref name="History"/> is reliable, because 0.4.0 or later wrote it. After a recovery, 0.3.0 may keep
 /// naming the former history indefinitely, with the configurations of the new one. So its folder may have run in any
 /// later history too.
 /// </param>
-internal sealed record FolderNote(ulong History, CopyFacts Facts, bool IsExact)
+internal sealed record FolderNote(ulong History, CopyFacts GossipState, bool IsExact)
 {
     /// <summary>Reads a folder's metadata for the node <paramref name="self"/>; null when it has none.</summary>
-    public static FolderNote? Of(LocalCopy copy, string self)
+    public static FolderNote? Of(LocalReplica replica, string self)
     {
-        if (copy.Facts is not { } note)
+        if (replica.StoredGossip is not { } stored)
         {
             return null;
         }
 
         // Older versions write a shorter gossip state, without the losses.
-        var encoded = note.AsSpan(sizeof(ulong));
-        var facts = CopyFacts.Read(encoded, self);
-        return new FolderNote(BitConverter.ToUInt64(note), facts, IsExact: encoded.Length >= facts.Encode().Length);
+        var encoded = stored.AsSpan(sizeof(ulong));
+        var gossipState = CopyFacts.Read(encoded, self);
+        return new FolderNote(BitConverter.ToUInt64(stored), gossipState, IsExact: encoded.Length >= gossipState.Encode().Length);
     }
 }

@@ -8,9 +8,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// isolated node may do that after the table was already dropped. So when it learns of the drop, it saves those rows to
 /// a file instead of discarding them. Thread-safe.
 /// </summary>
-internal sealed partial class IsolatedWrites(OwnCopy own, ILogger logger)
+internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger logger)
 {
-    private readonly Lazy<ConcurrentDictionary<long, long>> _since = new(() => Load(own.Open()));
+    private readonly Lazy<ConcurrentDictionary<long, long>> _since = new(() => Load(local.Open()));
     private volatile bool _isChanged;
 
     /// <summary>Records a write that reached too few replicas.</summary>
@@ -47,7 +47,7 @@ internal sealed partial class IsolatedWrites(OwnCopy own, ILogger logger)
             + "to it that no majority accepted";
         try
         {
-            own.Lost.Save(own.Open(), table, LostRows.RangesOf(table), reason, since);
+            local.Lost.Save(local.Open(), table, LostRows.RangesOf(table), reason, since);
         }
         catch (IOException failed)
         {
@@ -57,7 +57,7 @@ internal sealed partial class IsolatedWrites(OwnCopy own, ILogger logger)
     }
 
     /// <summary>Stores the tracked tables in the folder, if they have changed.</summary>
-    public Task KeepAsync()
+    public Task PersistAsync()
     {
         if (!_isChanged)
         {
@@ -66,12 +66,12 @@ internal sealed partial class IsolatedWrites(OwnCopy own, ILogger logger)
 
         _isChanged = false;
         long[] pairs = [.. _since.Value.SelectMany(table => new[] { table.Key, table.Value })];
-        return own.Open().NoteAsync(FolderNotes.Isolated, MemoryMarshal.AsBytes(pairs.AsSpan()).ToArray());
+        return local.Open().StoreMetadataAsync(MetadataKeys.Isolated, MemoryMarshal.AsBytes(pairs.AsSpan()).ToArray());
     }
 
-    private static ConcurrentDictionary<long, long> Load(LocalCopy copy)
+    private static ConcurrentDictionary<long, long> Load(LocalReplica replica)
     {
-        var pairs = MemoryMarshal.Cast<byte, long>(copy.FindNote(FolderNotes.Isolated)).ToArray();
+        var pairs = MemoryMarshal.Cast<byte, long>(replica.FindMetadata(MetadataKeys.Isolated)).ToArray();
         return new(pairs.Chunk(2).Select(pair => KeyValuePair.Create(pair[0], pair[1])));
     }
 

@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Remembers the highest <see cref="FolderMark"/> that each other member's replica has reported. It is sent back to
 /// that member, which detects from it that its folder was rolled back. Thread-safe.
 /// </summary>
-internal sealed class PeerMarks(OwnCopy own)
+internal sealed class PeerMarks(LocalReplicaManager local)
 {
     private readonly Lock _gate = new();
     private Dictionary<string, FolderMark>? _marks;
@@ -36,7 +36,7 @@ internal sealed class PeerMarks(OwnCopy own)
     }
 
     /// <summary>Writes the members' marks to the disk, if one has changed.</summary>
-    public Task KeepAsync(IReadOnlyCollection<string> members)
+    public Task PersistAsync(IReadOnlyCollection<string> members)
     {
         using var bytes = new MemoryStream();
         using var writer = new BinaryWriter(bytes);
@@ -55,14 +55,14 @@ internal sealed class PeerMarks(OwnCopy own)
             }
         }
 
-        return own.Open().NoteMarksAsync(bytes.ToArray());
+        return local.Open().StorePeerMarksAsync(bytes.ToArray());
     }
 
     private Dictionary<string, FolderMark> Marks()
     {
         if (_marks is null)
         {
-            var reader = new FrameReader(own.Open().Marks);
+            var reader = new FrameReader(local.Open().StoredPeerMarks);
             _marks = new Dictionary<string, FolderMark>(StringComparer.Ordinal);
             while (reader.Remaining > 0)
             {

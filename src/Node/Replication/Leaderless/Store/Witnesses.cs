@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// this replica has written (its <see cref="FolderMark"/>), and sends that back in every frame. The node contacts them
 /// after its start, and keeps them informed of its writes.
 /// </summary>
-internal sealed class Witnesses(string self, OwnCopy own, Gossip gossip, CopyPeers peers, TimeProvider time)
+internal sealed class Witnesses(string self, LocalReplicaManager local, Gossip gossip, ReplicaPeers peers, TimeProvider time)
 {
     private const int MaxCount = 4;
 
@@ -16,28 +16,28 @@ internal sealed class Witnesses(string self, OwnCopy own, Gossip gossip, CopyPee
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(1);
 
     private readonly TaskCompletionSource _greeted = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly ConcurrentDictionary<string, FolderMark> _told = new(StringComparer.Ordinal);
-    private volatile bool _haveAllAnswered;
+    private readonly ConcurrentDictionary<string, FolderMark> _sentMarks = new(StringComparer.Ordinal);
+    private volatile bool _haveAllResponded;
 
     /// <summary>
     /// Whether the folder is older than this process, and some witness has not responded since the start. That witness
     /// may be the only one that knows of a write that the folder has lost.
     /// </summary>
-    public bool MayBeSetBack
+    public bool MayBeRolledBack
     {
         get
         {
-            if (!_haveAllAnswered && All.All(_told.ContainsKey))
+            if (!_haveAllResponded && All.All(_sentMarks.ContainsKey))
             {
-                _haveAllAnswered = true;
+                _haveAllResponded = true;
             }
 
-            return !_haveAllAnswered && gossip.WasStored;
+            return !_haveAllResponded && gossip.WasStored;
         }
     }
 
     /// <summary>The witnesses that may not know this replica's current mark.</summary>
-    public IEnumerable<string> Untold => All.Where(node => _told.GetValueOrDefault(node) != own.Open().Mark);
+    public IEnumerable<string> Outdated => All.Where(node => _sentMarks.GetValueOrDefault(node) != local.Open().Mark);
 
     /// <summary>The witnesses: the first other members, voters first.</summary>
     private IEnumerable<string> All => gossip.Members.Where(node => node != self).Take(MaxCount);
@@ -45,7 +45,7 @@ internal sealed class Witnesses(string self, OwnCopy own, Gossip gossip, CopyPee
     /// <summary>
     /// Delays a request until a folder from before the start was checked by a witness, or none is reachable.
     /// </summary>
-    public async ValueTask AwaitGreetingAsync(CancellationToken cancellation)
+    public async ValueTask WaitForGreetingAsync(CancellationToken cancellation)
     {
         if (!_greeted.Task.IsCompleted && (gossip.IsUnconfirmed || gossip.FormerHistory is not null))
         {
@@ -61,9 +61,9 @@ internal sealed class Witnesses(string self, OwnCopy own, Gossip gossip, CopyPee
     /// <summary>Exchanges marks with all witnesses, until the first has responded.</summary>
     public async Task GreetAsync(CancellationToken stop)
     {
-        await foreach (var told in Task.WhenEach(All.Select(node => TellAsync(node, stop))).ConfigureAwait(false))
+        await foreach (var exchange in Task.WhenEach(All.Select(node => ExchangeMarksAsync(node, stop))).ConfigureAwait(false))
         {
-            if (await told.ConfigureAwait(false))
+            if (await exchange.ConfigureAwait(false))
             {
                 break;
             }
@@ -77,17 +77,17 @@ internal sealed class Witnesses(string self, OwnCopy own, Gossip gossip, CopyPee
 
     /// <summary>Exchanges marks with one witness.</summary>
     /// <returns>Whether it has responded.</returns>
-    public async Task<bool> TellAsync(string node, CancellationToken stop)
+    public async Task<bool> ExchangeMarksAsync(string node, CancellationToken stop)
     {
         // Every version rejects a read of table 0 at once. Only the marks in the frame's prefix matter.
-        var mark = own.Open().Mark;
-        var answer = await peers.AskAsync(node, CopyRequest.About(CopyQuestion.Read, 0), PeerChannel.CopyComparisons)
+        var mark = local.Open().Mark;
+        var response = await peers.RequestAsync(node, CopyRequest.ForTable(ReplicaRequestKind.Read, 0), PeerChannel.CopyComparisons)
             .WaitAsync(stop).ConfigureAwait(false);
-        if (answer is not null)
+        if (response is not null)
         {
-            _told[node] = mark;
+            _sentMarks[node] = mark;
         }
 
-        return answer is not null;
+        return response is not null;
     }
 }

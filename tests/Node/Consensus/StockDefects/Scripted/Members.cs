@@ -22,7 +22,7 @@ internal static class Members
     {
         disk.CreateFolder("/members");
         var store = ConfigurationStore.Open(disk, "/members", (code, why) => throw new InvalidOperationException($"{code}: {why}"));
-        store.Begin(ConfigurationAt.Initial(members));
+        store.Initialize(ConfigurationAt.Initial(members));
         return store;
     }
 

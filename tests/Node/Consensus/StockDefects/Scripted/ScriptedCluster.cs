@@ -41,7 +41,7 @@ internal sealed class ScriptedCluster : IAsyncDisposable
             ElectionTimeout = TimeSpan.FromMinutes(1),
             HeartbeatInterval = TimeSpan.FromMilliseconds(20),
             MaximumChunkBytes = chunkBytes,
-            MaximumBatchesUnderWay = 100,
+            MaximumBatchesInFlight = 100,
         };
         Peers = _members.Skip(1).ToDictionary(member => member.Id, _ => new ScriptedPeer());
         _core = new RaftCore(
@@ -74,7 +74,7 @@ internal sealed class ScriptedCluster : IAsyncDisposable
         get
         {
             var voided = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-            _core.Persistent.Void = () => voided.TrySetResult();
+            _core.Persistent.OnElectionVoid = () => voided.TrySetResult();
             return voided.Task;
         }
     }
@@ -140,7 +140,7 @@ internal sealed class ScriptedCluster : IAsyncDisposable
     public void Hold(int voters, long term)
     {
         var at = new ConfigurationAt(_log.LastIndex + 1, term, ClusterConfiguration.Initial(Members.Of(voters)));
-        Configurations.Expect(at);
+        Configurations.StorePending(at);
         _log.Append(term, LogEntryKind.Configuration, ConfigurationCodec.Encode(at.Configuration));
     }
 

@@ -114,7 +114,7 @@ internal sealed class ScriptedPeer : IPeerLink
     /// <summary>Answers proposals, as a leader; null for a node that knows of none.</summary>
     public Func<IReadOnlyList<ProposalBatch>, Task<Proposal[]?[]>>? OnPropose { get; set; }
 
-    public bool TakesProposals => OnPropose is not null;
+    public bool AcceptsProposals => OnPropose is not null;
 
     public async ValueTask<Proposal[]?[]> ProposeAsync(IReadOnlyList<ProposalBatch> batches, CancellationToken token) =>
         await OnPropose!(batches).WaitAsync(token);

@@ -41,7 +41,7 @@ public sealed class SortedRecordsTests
         using var folder = new TemporaryFolder();
         using var sorted = new SortedRecords(folder.Path, 100, static bytes => bytes < 100);
         sorted.Add(1, 90);
-        Assert.Throws<NoRoomException>(() => sorted.Add(2, 90));
+        Assert.Throws<NoDiskSpaceException>(() => sorted.Add(2, 90));
         Assert.Empty(Directory.GetFileSystemEntries(folder.Path));
     }
 }

@@ -113,7 +113,7 @@ public sealed class AddressGuardTests
             ["--node", "n1", "--data", "data", "--webhook-allow", $"b.example,{entry}"], new Hashtable());
 
         Assert.Contains(
-            Assert.IsType<OptionsRead.Faulty>(read).Faults,
+            Assert.IsType<OptionsRead.Faulty>(read).Errors,
             fault => fault.StartsWith($"--webhook-allow '{entry}' is not a host or network", StringComparison.Ordinal));
     }
 

@@ -114,7 +114,7 @@ public sealed class WebhookSenderTests : IAsyncLifetime
             WebhookAllowList.Read(allow, Assert.Fail),
             time ?? TimeProvider.System,
             (_, _) => Task.FromResult<IPAddress[]>([IPAddress.Loopback]));
-        var target = new PushTarget(url ?? _receiver.Url, [], TimeSpan.FromMinutes(10), Concurrency: 1, Most: 1);
+        var target = new PushTarget(url ?? _receiver.Url, [], TimeSpan.FromMinutes(10), Concurrency: 1, Max: 1);
         return await sender.SendAsync(target, secrets ?? _secrets, _body, TestContext.Current.CancellationToken);
     }
 }

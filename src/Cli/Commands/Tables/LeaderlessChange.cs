@@ -1,0 +1,103 @@
+using System.CommandLine.Parsing;
+using System.Globalization;
+using RaftCluster.Client;
+
+namespace RaftCluster.Cli;
+
+/// <summary>
+/// The value of <c>--leaderless</c>, such as <c>w=1,r=1,sloppy</c>: a change to a table's leaderless settings.
+/// </summary>
+internal sealed class LeaderlessChange
+{
+    private readonly Dictionary<string, Func<LeaderlessOptions, LeaderlessOptions>> _changes = [];
+
+    /// <summary>
+    /// Whether the quorums are fully specified, by both numbers or by the bare option, which means majorities. Only
+    /// then is sloppy turned off implicitly, because a sloppy table would not guarantee those quorums.
+    /// </summary>
+    private bool SpecifiesQuorums => _changes.Count == 0 || (_changes.ContainsKey("w") && _changes.ContainsKey("r"));
+
+    /// <summary>Reads the option's value; null after an error.</summary>
+    internal static LeaderlessChange? Parse(ArgumentResult result)
+    {
+        const StringSplitOptions Split = StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries;
+        var terms = new LeaderlessChange();
+        foreach (var part in result.Tokens.SelectMany(token => token.Value.Split(',', Split)))
+        {
+            var words = part.Split('=', 2);
+            if (ChangeOf(words[0], words.ElementAtOrDefault(1) ?? "") is not { } change)
+            {
+                result.AddError(
+                    $"--leaderless takes w=COUNT, r=COUNT, sloppy and ttl=TIME, separated by commas, not '{part}'. "
+                    + "COUNT may be all. n=COUNT and partitions=COUNT place the table on some of the members. "
+                    + "w=majority, r=majority, sloppy=false and ttl=never restore the defaults.");
+                return null;
+            }
+
+            terms._changes[words[0]] = change;
+        }
+
+        return terms;
+    }
+
+    /// <summary>Returns the table's settings after this change.</summary>
+    internal LeaderlessOptions ApplyTo(LeaderlessOptions found)
+    {
+        var start = SpecifiesQuorums ? found with { W = null, R = null, Sloppy = null } : found;
+        return _changes.Values.Aggregate(start, static (options, change) => change(options));
+    }
+
+    /// <summary>
+    /// Returns the quorum settings that a table keeps although this change specifies another one, in the option's
+    /// syntax.
+    /// </summary>
+    internal IEnumerable<string> KeptOf(LeaderlessOptions found)
+    {
+        if (SpecifiesQuorums || !(_changes.ContainsKey("w") || _changes.ContainsKey("r") || _changes.ContainsKey("sloppy")))
+        {
+            yield break;
+        }
+
+        foreach (var (setting, count) in new[] { ("w", found.W), ("r", found.R) })
+        {
+            if (count is not null && !_changes.ContainsKey(setting))
+            {
+                yield return count == LeaderlessOptions.All ? $"{setting}=all" : $"{setting}={count}";
+            }
+        }
+
+        if (found.Sloppy == true && !_changes.ContainsKey("sloppy"))
+        {
+            yield return "sloppy";
+        }
+    }
+
+    private static Func<LeaderlessOptions, LeaderlessOptions>? ChangeOf(string setting, string value)
+    {
+        var count = CountOf(value);
+        return setting switch
+        {
+            "n" when count is not null => options => options with { N = count },
+            "partitions" when count > 0 => options => options with { Partitions = count },
+            "w" when count is not null || value == "majority" => options => options with { W = count },
+            "r" when count is not null || value == "majority" => options => options with { R = count },
+            "sloppy" when value is "" or "true" => options => options with { Sloppy = true },
+            "sloppy" when value == "false" => options => options with { Sloppy = null },
+            "ttl" when value == "never" => options => options with { TimeToLive = null },
+            "ttl" when Durations.TryParse(value, out var ttl) => options => options with { TimeToLive = ttl },
+            _ => null,
+        };
+    }
+
+    private static int? CountOf(string value)
+    {
+        if (value.Equals("all", StringComparison.OrdinalIgnoreCase))
+        {
+            return LeaderlessOptions.All;
+        }
+
+        return int.TryParse(value, NumberStyles.None, CultureInfo.InvariantCulture, out var count) && count > 0
+            ? count
+            : null;
+    }
+}

@@ -1,0 +1,204 @@
+using System.CommandLine;
+using System.CommandLine.Parsing;
+
+namespace RaftCluster.Cli;
+
+/// <summary>Turns parse errors into helpful messages, with suggestions for what was probably meant.</summary>
+internal static class ParseErrors
+{
+    /// <summary>What other programs call the same thing.</summary>
+    private static readonly Dictionary<string, string> _otherNames = new(StringComparer.OrdinalIgnoreCase)
+    {
+        ["ls"] = "list",
+        ["dir"] = "list",
+        ["scan"] = "list",
+        ["export"] = "list --json",
+        ["set"] = "put",
+        ["write"] = "put",
+        ["rm"] = "delete",
+        ["del"] = "delete",
+        ["remove"] = "delete",
+        ["read"] = "get",
+        ["cat"] = "get",
+        ["incr"] = "add",
+        ["follow"] = "watch",
+        ["restore"] = "backup restore",
+        ["snapshot"] = "backup save",
+        ["start"] = "up",
+        ["run"] = "up",
+        ["health"] = "status",
+        ["--endpoint"] = "--endpoints",
+        ["--host"] = "--endpoints",
+        ["--cacert"] = "--ca",
+        ["--token"] = "--token-file",
+        ["--keys-only"] = "--keys",
+    };
+
+    /// <summary>Returns all errors, without duplicates.</summary>
+    internal static IEnumerable<string> Of(ParseResult parsed)
+    {
+        var command = parsed.CommandResult.Command;
+        if (command.Subcommands.Count > 0 && parsed.UnmatchedTokens is [var first, ..])
+        {
+            // An unknown command causes all other errors, so report only that.
+            yield return Unknown(parsed.CommandResult, first);
+            yield break;
+        }
+
+        var isReported = false;
+        foreach (var error in parsed.Errors)
+        {
+            var unknown = parsed.UnmatchedTokens.FirstOrDefault(word => error.Message.Contains($"'{word}'", StringComparison.Ordinal));
+            if (unknown is null || error.SymbolResult is not CommandResult)
+            {
+                yield return Reworded(error);
+            }
+            else if (!isReported)
+            {
+                // Report only the first unknown word, because those after it are often its arguments.
+                isReported = true;
+                yield return Unknown(IsBefore(parsed, unknown) ? (CommandResult)parsed.CommandResult.Parent! : parsed.CommandResult, unknown);
+            }
+        }
+    }
+
+    /// <summary>Returns the command whose help is relevant to the error.</summary>
+    internal static CommandResult HelpOf(ParseResult parsed) =>
+        parsed.UnmatchedTokens.Any(word => IsBefore(parsed, word)) ? (CommandResult)parsed.CommandResult.Parent! : parsed.CommandResult;
+
+    /// <summary>
+    /// The warning for a word that looks like an option and was taken for a key or a value; null when there is none. Scripts store such
+    /// values on purpose, so the word keeps its meaning.
+    /// </summary>
+    internal static string? WarningOf(ParseResult parsed) => (
+        from found in LikeOptions(parsed)
+        select $"'{found.Word}' is not an option here, so it counts as the {found.Place}. If you mean that, write it after '--'.")
+        .FirstOrDefault();
+
+    /// <summary>Returns an error if the command line would lose its value; otherwise null.</summary>
+    /// <param name="parsed">The command line.</param>
+    /// <param name="isPiped">Whether a pipe or a file gives standard input.</param>
+    internal static string? OfValue(ParseResult parsed, bool isPiped)
+    {
+        if (parsed.CommandResult.Command.Arguments is not [.., ValueArgument value])
+        {
+            return null;
+        }
+
+        if (parsed.GetResult(value)?.Tokens is [var word] && word.Value != "-")
+        {
+            return isPiped && LikeOptions(parsed).FirstOrDefault().Word is { } unknown
+                ? $"{Unknown(parsed.CommandResult, unknown)}\nNothing was written. If it is a key or a value, write it "
+                    + $"behind '--'."
+                : null;
+        }
+
+        // As in: put key "$value", where the value is -h.
+        return parsed.Tokens
+            is [.., { Type: TokenType.Argument }, { Type: TokenType.Option, Value: "-h" or "-?" or "--help" } help]
+            ? $"'{help.Value}' asks for help, so nothing was written. If it is the {value.Name}, write it after '--'."
+            : null;
+    }
+
+    /// <summary>
+    /// The words before <c>--</c> that look like options and were taken for arguments, without their values.
+    /// </summary>
+    private static IEnumerable<(string Word, string Place)> LikeOptions(ParseResult parsed) =>
+        from argument in parsed.CommandResult.Children.OfType<ArgumentResult>()
+        from word in argument.Tokens.Intersect(parsed.Tokens.TakeWhile(token => token.Type != TokenType.DoubleDash))
+        where word.Value is ['-', '-', var first, ..] && char.IsAsciiLetter(first)
+        select (word.Value.Split('=', ' ')[0], argument.Argument.Name);
+
+    /// <summary>
+    /// Whether a word comes before the command's name, as in <c>tables list</c>, and so was meant as a command.
+    /// </summary>
+    private static bool IsBefore(ParseResult parsed, string word) =>
+        parsed.CommandResult.Parent is CommandResult
+        && parsed.Tokens.TakeWhile(token => token != parsed.CommandResult.IdentifierToken).Any(token => token.Value == word);
+
+    private static string Unknown(CommandResult at, string word)
+    {
+        var command = at.Command;
+        var isOption = word.StartsWith('-');
+        var path = ExampleHelp.PathOf(at) is { Length: > 0 } above ? $"raftctl {above}" : "raftctl";
+        if (!isOption && command.Subcommands.Count == 0)
+        {
+            return command.Options.Any(option => option.Name == "--prefix")
+                ? $"'{path}' does not accept '{word}'; --prefix {word} takes the keys with that prefix"
+                : $"'{path}' does not accept '{word}'; text with spaces goes into quotes";
+        }
+
+        var names = isOption ? Options(at) : [.. command.Subcommands.Where(each => !each.Hidden).Select(each => each.Name)];
+        var meant = names.Select(name => (Name: name, Distance: Distance(name, word))).MinBy(each => each.Distance);
+        var proposal = _otherNames.TryGetValue(word, out var other) && names.Contains(other.Split(' ')[0]) ? other
+            : meant.Name is not null && meant.Distance <= Math.Max(1, word.Length / 3) ? meant.Name
+            : null;
+        return $"'{path}' has no {(isOption ? "option" : "command")} '{word}'" + (proposal is null ? "" : $"; did you mean '{proposal}'?");
+    }
+
+    private static HashSet<string> Options(CommandResult command)
+    {
+        var names = command.Command.Options.Select(option => option.Name).ToHashSet();
+        for (var above = command.Parent as CommandResult; above is not null; above = above.Parent as CommandResult)
+        {
+            names.UnionWith(above.Command.Options.Where(option => option.Recursive).Select(option => option.Name));
+        }
+
+        return names;
+    }
+
+    /// <summary>Rewords the parser's messages, which name .NET types when a value does not fit.</summary>
+    private static string Reworded(ParseError error)
+    {
+        if (error.SymbolResult is CommandResult { Parent: not null, Command: var group }
+            && error.Message.StartsWith("Required command", StringComparison.Ordinal))
+        {
+            var names = group.Subcommands.Where(static each => !each.Hidden).Select(static each => each.Name);
+            return $"'{group.Name}' needs a command: {string.Join(", ", names)}";
+        }
+
+        if (!error.Message.StartsWith("Cannot parse argument", StringComparison.Ordinal))
+        {
+            return error.Message;
+        }
+
+        var (name, type, words) = error.SymbolResult switch
+        {
+            OptionResult option => (option.Option.Name, option.Option.ValueType, option.Tokens),
+            ArgumentResult { Parent: OptionResult option } argument => (option.Option.Name, option.Option.ValueType, argument.Tokens),
+            ArgumentResult argument => (argument.Argument.Name, argument.Argument.ValueType, argument.Tokens),
+            _ => ("the value", typeof(object), []),
+        };
+        type = Nullable.GetUnderlyingType(type) ?? type;
+        var wanted = type.IsEnum ? "one of " + string.Join(", ", Enum.GetNames(type)).ToLowerInvariant()
+            : type == typeof(bool) ? "true or false"
+            : "an integer, as 1000";
+        return $"{name} is {wanted}, not '{(words is [.., var last] ? last.Value : "")}'";
+    }
+
+    /// <summary>The case-insensitive edit distance, counting a swap of adjacent letters as one edit.</summary>
+    private static int Distance(string a, string b)
+    {
+        var before = new int[b.Length + 1];
+var last = Enumerable.Range(0, b.Length + 1).ToArray();
+var next = new int[b.Length + 1];
+        for (var i = 1; i <= a.Length; i++)
+        {
+            next[0] = i;
+            for (var j = 1; j <= b.Length; j++)
+            {
+                var one = char.ToLowerInvariant(a[i - 1]);
+var other = char.ToLowerInvariant(b[j - 1]);
+                next[j] = Math.Min(Math.Min(last[j] + 1, next[j - 1] + 1), last[j - 1] + (one == other ? 0 : 1));
+                if (i > 1 && j > 1 && one == char.ToLowerInvariant(b[j - 2]) && char.ToLowerInvariant(a[i - 2]) == other)
+                {
+                    next[j] = Math.Min(next[j], before[j - 2] + 1);
+                }
+            }
+
+            (before, last, next) = (last, next, before);
+        }
+
+        return last[b.Length];
+    }
+}

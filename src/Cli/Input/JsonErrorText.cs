@@ -1,0 +1,34 @@
+using System.Globalization;
+using System.Text.Json;
+
+namespace RaftCluster.Cli;
+
+/// <summary>
+/// Formats a JSON syntax error for users, with one-based positions and without the parser's advice for programmers.
+/// </summary>
+internal static class JsonErrorText
+{
+    /// <summary>Returns a message such as <c>line 3, byte 12, …</c>.</summary>
+    internal static string Of(JsonException malformed)
+    {
+        var what = malformed.Message;
+        foreach (var end in (ReadOnlySpan<string>)[" LineNumber:", " Path:", " Change the reader options", " which is not supported in this mode"])
+        {
+            what = what.IndexOf(end, StringComparison.Ordinal) is var at and >= 0 ? what[..at] : what;
+        }
+
+        what = what.TrimEnd('.');
+        if (what.StartsWith("'0xE2'", StringComparison.Ordinal))
+        {
+            what = "a typographic character, as the quotes “ and ” are, where JSON has \" alone";
+        }
+        else if (what.StartsWith("'0xEF'", StringComparison.Ordinal))
+        {
+            what = "most likely a byte-order mark, as a file has that was put together of others";
+        }
+
+        return malformed is { LineNumber: { } line, BytePositionInLine: { } place }
+            ? string.Create(CultureInfo.InvariantCulture, $"line {line + 1}, byte {place + 1}, is not JSON: {what}")
+            : $"no JSON: {what}";
+    }
+}

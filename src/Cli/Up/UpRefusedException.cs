@@ -1,4 +1,0 @@
-namespace RaftCluster.Cli.Up;
-
-/// <summary>A local problem prevents the cluster from starting. The message describes it in one line.</summary>
-internal sealed class UpRefusedException(string message) : Exception(message);

@@ -1,0 +1,109 @@
+using System.Collections.Immutable;
+
+namespace RaftCluster.Client;
+
+/// <summary>
+/// Chooses the node for each attempt: the leader, if it is known and the call prefers it, and otherwise the current
+/// endpoint. A failure moves on to the next endpoint.
+/// </summary>
+internal sealed class EndpointSelector(ImmutableArray<Uri> endpoints, bool followLeader, NodeMonitor monitor)
+{
+    private int _current;
+    private volatile Uri? _leader;
+    private volatile ImmutableDictionary<string, Uri> _urls = ImmutableDictionary<string, Uri>.Empty;
+    private string? _unresolved;
+
+    internal ImmutableArray<Uri> Endpoints => endpoints;
+
+    internal Uri? Leader => _leader;
+
+    /// <summary>The node for the next attempt.</summary>
+    internal Uri Choose(bool prefersLeader) => prefersLeader && _leader is { } leader && !monitor.IsAvoided(leader)
+        ? leader
+        : endpoints[FirstUsableIndex(Volatile.Read(ref _current))];
+
+    /// <summary>Prefers other nodes from now on, because this one was unreachable or unavailable.</summary>
+    internal void Avoid(Uri endpoint)
+    {
+        if (endpoint == _leader)
+        {
+            _leader = null;
+        }
+
+        var current = Volatile.Read(ref _current);
+        var chosen = FirstUsableIndex(current);
+        if (endpoints[chosen] == endpoint)
+        {
+            // If several calls fail at once, only the first advances the index.
+            _ = Interlocked.CompareExchange(ref _current, (chosen + 1) % endpoints.Length, current);
+        }
+    }
+
+    /// <summary>Records the leader that a response named by id or by address.</summary>
+    internal void LearnLeader(string? named, Uri? url)
+    {
+        if (!followLeader || (named is null && url is null))
+        {
+            return;
+        }
+
+        if (url is null && Uri.TryCreate(named, UriKind.Absolute, out var address) && address.Scheme is "http" or "https")
+        {
+            url = address;
+        }
+
+        if (url is null && named is not null && !_urls.TryGetValue(named, out url))
+        {
+            Volatile.Write(ref _unresolved, named);
+            return;
+        }
+
+        if (url?.Scheme == Uri.UriSchemeHttp && endpoints.All(each => each.Scheme == Uri.UriSchemeHttps))
+        {
+            // A node that has switched to TLS may not have announced it yet. Never downgrade to plain HTTP.
+            return;
+        }
+
+        if (_leader != url)
+        {
+            _leader = url;
+        }
+    }
+
+    /// <summary>
+    /// Whether a leader was named whose address is unknown. Returns true to only one caller, which then looks it up.
+    /// </summary>
+    internal bool TakeUnresolvedLeader() =>
+        Volatile.Read(ref _unresolved) is not null && Interlocked.Exchange(ref _unresolved, null) is not null;
+
+    /// <summary>Records the members' addresses.</summary>
+    internal void LearnMembers(ClusterStatus status)
+    {
+        var urls = ImmutableDictionary.CreateBuilder<string, Uri>();
+        foreach (var member in status.Members)
+        {
+            if (member.Url is { } url)
+            {
+                urls[member.Id] = url;
+            }
+        }
+
+        _urls = urls.ToImmutable();
+        LearnLeader(status.Leader?.Id, status.Leader?.Url);
+    }
+
+    /// <summary>The first endpoint from this one on that is not silent; this one if all are.</summary>
+    private int FirstUsableIndex(int current)
+    {
+        for (var step = 0; step < endpoints.Length; step++)
+        {
+            var at = (current + step) % endpoints.Length;
+            if (!monitor.IsAvoided(endpoints[at]))
+            {
+                return at;
+            }
+        }
+
+        return current;
+    }
+}

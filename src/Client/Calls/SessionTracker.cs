@@ -1,0 +1,67 @@
+using System.Net;
+
+namespace RaftCluster.Client;
+
+/// <summary>
+/// Tracks the client's newest session token. Responses to concurrent calls arrive in any order, so the revision that
+/// accompanies each token decides whether it replaces the current one.
+/// </summary>
+internal sealed class SessionTracker
+{
+    /// <summary>A token starts with its format and the cluster's id, which a restore regenerates.</summary>
+    private const int HistoryLength = 12;
+
+    /// <summary>
+    /// A random marker follows, which each new cluster generates. Only the tokens of an empty node may lack it.
+    /// </summary>
+    private const int MarkedHistoryLength = 17;
+
+    private volatile Held? _current;
+
+    internal string? Token
+    {
+        get => _current?.Token;
+        // The revision of a token from another client is unknown.
+        set => _current = value is null ? null : new Held(value, Revision: null);
+    }
+
+    /// <summary>
+    /// Whether the node rejected the session token because the cluster was restored, recovered or recreated since it
+    /// was issued.
+    /// </summary>
+    internal static bool IsRejected(Problem? problem) =>
+        problem is { Status: (int)HttpStatusCode.BadRequest, Field: "Raft-Session" };
+
+    /// <summary>Adopts a response's token, if it is newer or belongs to another history.</summary>
+    /// <param name="token">The token.</param>
+    /// <param name="revision">The response's revision.</param>
+    /// <param name="advances">
+    /// Whether the response is at least as new as any token this client could have had before.
+    /// </param>
+    /// <param name="rejects">Whether the response rejects the session token that was sent.</param>
+    internal void Observe(string? token, long? revision, bool advances, bool rejects = false)
+    {
+        if (token is null)
+        {
+            return;
+        }
+
+        var length = rejects || revision > 0 ? MarkedHistoryLength : HistoryLength;
+        while (true)
+        {
+            var current = _current;
+            var newer = current is null
+                || (current.Revision is { } known ? revision >= known || Differ(token, current.Token, length) : advances);
+            if (!newer || current?.Token == token
+                || Interlocked.CompareExchange(ref _current, new Held(token, revision), current) == current)
+            {
+                return;
+            }
+        }
+    }
+
+    private static bool Differ(string one, string other, int length) =>
+        Math.Min(one.Length, other.Length) > HistoryLength && string.CompareOrdinal(one, 0, other, 0, length) != 0;
+
+    private sealed record Held(string Token, long? Revision);
+}

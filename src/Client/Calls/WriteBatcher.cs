@@ -1,0 +1,363 @@
+using System.Buffers;
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using System.Net;
+using System.Runtime.InteropServices;
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using System.Text.Unicode;
+
+namespace RaftCluster.Client;
+
+/// <summary>A write in the form of an item of <c>POST /v1/batch</c>.</summary>
+/// <param name="Operation">put or delete.</param>
+/// <param name="Key">The row's key in the table kv.</param>
+/// <param name="Value">A put's value.</param>
+/// <param name="ContentType">Its media type; null for none.</param>
+internal sealed record GatheredWrite(string Operation, string Key, ReadOnlyMemory<byte> Value, string? ContentType);
+
+/// <summary>
+/// Batches concurrent writes, per node: the writes that arrive while a request is in flight form the next request. A
+/// node batches its proposals in the same way, so this adds little latency and saves requests. Each write gets its own
+/// response, as if it had been sent alone, and is retried individually.
+/// </summary>
+internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, CancellationToken, Task<Attempt>> send)
+{
+    /// <summary>
+    /// The maximum size of a batched value. For larger values the bytes dominate the cost, not the requests.
+    /// </summary>
+    internal const int MaxValueLength = 16 << 10;
+
+    /// <summary>The maximum number of requests in flight to one node.</summary>
+    internal const int MaxInFlight = 8;
+
+    /// <summary>
+    /// How long the next batch waits for the previous one's response. The limit keeps a distant node's round trip from
+    /// delaying writes.
+    /// </summary>
+    internal static readonly TimeSpan MaxBatchDelay = TimeSpan.FromMilliseconds(10);
+
+    /// <summary>
+    /// The maximum number of writes in a batch, which limits how many outcomes a broken request leaves unknown.
+    /// </summary>
+    internal const int MaxItems = 256;
+
+    private const int MaxBytes = 1 << 20;
+    private const int ItemOverheadBytes = 512;
+    private static readonly TimeSpan _unbatchedPeriod = TimeSpan.FromSeconds(30);
+
+    private static readonly JsonWriterOptions _writing =
+        new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, SkipValidation = true };
+
+    private readonly ConcurrentDictionary<Uri, Lane> _lanes = new();
+
+    /// <summary>Tries a write at a node, together with others.</summary>
+    /// <param name="call">The write.</param>
+    /// <param name="endpoint">The node.</param>
+    /// <param name="limit">The time limit of the attempt.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <returns>The attempt's result; null if nothing was applied and the write must be sent unbatched.</returns>
+    internal async Task<Attempt?> TryAsync(Call call, Uri endpoint, TimeSpan limit, CancellationToken cancellation)
+    {
+        var lane = _lanes.GetOrAdd(endpoint, static _ => new Lane());
+        var waiting = new PendingWrite(call, time.GetTimestamp(), limit);
+        lock (lane)
+        {
+            if (lane.UnbatchedSince is { } since && time.GetElapsedTime(since) < _unbatchedPeriod)
+            {
+                return null;
+            }
+
+            lane.Queue.Enqueue(waiting);
+        }
+
+        Pump(lane, endpoint);
+        using var end = new CancellationTokenSource(limit, time);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(end.Token, cancellation);
+        try
+        {
+            return await waiting.Completion.Task.WaitAsync(either.Token);
+        }
+        catch (OperationCanceledException stopped) when (either.IsCancellationRequested)
+        {
+            // If the write is still queued, claiming it here keeps it from being sent.
+            var isSent = !waiting.TryClaim();
+            cancellation.ThrowIfCancellationRequested();
+            return isSent ? new Attempt.Lost("no response in time", stopped) : new Attempt.NotSent("no capacity for it in time", stopped);
+        }
+    }
+
+    private void Pump(Lane lane, Uri endpoint)
+    {
+        while (TakeBatch(lane, endpoint) is { } batch)
+        {
+            // A batch serves many callers, so it must not inherit one caller's trace or synchronization context.
+            var trace = Activity.Current;
+var context = SynchronizationContext.Current;
+            Activity.Current = null;
+            SynchronizationContext.SetSynchronizationContext(null);
+            try
+            {
+                _ = ExchangeAsync(lane, endpoint, batch);
+            }
+            finally
+            {
+                SynchronizationContext.SetSynchronizationContext(context);
+                Activity.Current = trace;
+            }
+        }
+    }
+
+    private List<PendingWrite>? TakeBatch(Lane lane, Uri endpoint)
+    {
+        lock (lane)
+        {
+            if (lane.InFlight == MaxInFlight || (lane.InFlight > 0 && lane.Queue.Count < MaxItems && !IsLate(lane, endpoint)))
+            {
+                return null;
+            }
+
+            var taken = new List<PendingWrite>();
+var bytes = 0;
+            while (taken.Count < MaxItems && bytes < MaxBytes && lane.Queue.TryDequeue(out var next))
+            {
+                if (next.TryClaim())
+                {
+                    taken.Add(next);
+                    bytes += ItemOverheadBytes + next.Call.BatchItem!.Value.Length;
+                }
+            }
+
+            if (taken.Count == 0)
+            {
+                return null;
+            }
+
+            lane.InFlight++;
+            lane.SentAt = time.GetTimestamp();
+            return taken;
+        }
+    }
+
+    /// <summary>
+    /// Whether the last request has been in flight so long that the next should be sent in parallel. If not, schedules
+    /// another check.
+    /// </summary>
+    private bool IsLate(Lane lane, Uri endpoint)
+    {
+        var left = MaxBatchDelay - time.GetElapsedTime(lane.SentAt);
+        if (left <= TimeSpan.Zero)
+        {
+            return true;
+        }
+
+        if (lane.Queue.Count > 0 && !lane.IsTimed)
+        {
+            lane.IsTimed = true;
+            lane.Timer ??= time.CreateTimer(_ => OnTimer(lane, endpoint), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+            lane.Timer.Change(left, Timeout.InfiniteTimeSpan);
+        }
+
+        return false;
+    }
+
+    private void OnTimer(Lane lane, Uri endpoint)
+    {
+        lock (lane)
+        {
+            lane.IsTimed = false;
+        }
+
+        Pump(lane, endpoint);
+    }
+
+    private async Task ExchangeAsync(Lane lane, Uri endpoint, List<PendingWrite> batch)
+    {
+        try
+        {
+            var call = new Call(HttpMethod.Post, "/v1/batch")
+            {
+                Body = Compose(batch),
+                ContentType = "application/json",
+                IsRepeatable = batch.TrueForAll(static waiting => waiting.Call.Kind is CallKind.RepeatableWrite),
+            };
+            var attempt = await send(call, endpoint, batch.Max(waiting => waiting.Left(time)), CancellationToken.None);
+            Complete(lane, batch, attempt);
+        }
+        catch (Exception failure)
+        {
+            // Fail every write of the batch.
+            batch.ForEach(waiting => waiting.Completion.TrySetException(failure));
+        }
+        finally
+        {
+            lock (lane)
+            {
+                lane.InFlight--;
+            }
+
+            Pump(lane, endpoint);
+        }
+    }
+
+    private void Complete(Lane lane, List<PendingWrite> batch, Attempt attempt)
+    {
+        if (attempt is Attempt.Answered { Status: HttpStatusCode.OK } response)
+        {
+            CompleteEach(batch, response);
+            return;
+        }
+
+        var isRejected = attempt is Attempt.Answered
+        {
+            Status: HttpStatusCode.BadRequest or HttpStatusCode.NotFound or HttpStatusCode.MethodNotAllowed
+                or HttpStatusCode.RequestEntityTooLarge or HttpStatusCode.UnsupportedMediaType,
+        };
+        if (attempt is Attempt.Answered { Status: HttpStatusCode.NotFound })
+        {
+            // The node is too old to support batches, so send writes individually for a while.
+            lock (lane)
+            {
+                lane.UnbatchedSince = time.GetTimestamp();
+            }
+        }
+
+        // One invalid item fails the entire batch. Resend the writes individually, so that each gets its own response.
+        batch.ForEach(waiting => waiting.Completion.TrySetResult(isRejected ? null : attempt));
+    }
+
+    private static void CompleteEach(List<PendingWrite> batch, Attempt.Answered response)
+    {
+        Attempt[] responses = [];
+        Exception? wrong = null;
+        try
+        {
+            using var body = JsonDocument.Parse(response.Body);
+            responses = [.. body.RootElement.GetProperty("items").EnumerateArray().Select(item => ItemResponse(response, item))];
+        }
+        catch (Exception failure) when (failure is JsonException or KeyNotFoundException or InvalidOperationException or FormatException)
+        {
+            wrong = failure;
+        }
+
+        // Something between the client and the node replaced the response, so the outcomes are unknown.
+        var lost = responses.Length == batch.Count
+            ? null
+            : new Attempt.Lost("the response does not have a result for each item", wrong ?? new InvalidDataException($"{responses.Length} of {batch.Count}"));
+        for (var at = 0; at < batch.Count; at++)
+        {
+            batch[at].Completion.TrySetResult(lost ?? responses[at]);
+        }
+    }
+
+    /// <summary>Builds the response that the node would have returned for the item if it had been sent alone.</summary>
+    private static Attempt.Answered ItemResponse(Attempt.Answered response, JsonElement item)
+    {
+        var status = (HttpStatusCode)item.GetProperty("status").GetInt32();
+        var problem = item.TryGetProperty("problem", out var told) ? told.Deserialize(ClientJson.Default.Problem) : null;
+        if (item.TryGetProperty("deleted", out var deleted) && deleted.ValueKind == JsonValueKind.False)
+        {
+            status = HttpStatusCode.NotFound;
+            problem = new Problem { Status = (int)status, Code = "absent", Outcome = Outcome.NotApplied };
+        }
+
+        return response with
+        {
+            Status = status,
+            Headers = response.Headers with { Replayed = item.TryGetProperty("replayed", out _) },
+            Body = JsonMarshal.GetRawUtf8Value(item).ToArray(),
+            Problem = problem,
+        };
+    }
+
+    private static byte[] Compose(List<PendingWrite> batch)
+    {
+        var text = new ArrayBufferWriter<byte>(batch.Count * ItemOverheadBytes);
+        using (var json = new Utf8JsonWriter(text, _writing))
+        {
+            json.WriteStartObject();
+            json.WriteStartArray("items");
+            foreach (var waiting in batch)
+            {
+                Write(json, waiting.Call);
+            }
+
+            json.WriteEndArray();
+            json.WriteEndObject();
+        }
+
+        return text.WrittenSpan.ToArray();
+    }
+
+    /// <summary>
+    /// Serializes an item. The output must be identical on every retry, because an idempotency key is bound to the
+    /// request's text.
+    /// </summary>
+    private static void Write(Utf8JsonWriter json, Call call)
+    {
+        var item = call.BatchItem!;
+        json.WriteStartObject();
+        json.WriteString("op", item.Operation);
+        KeyText.Write(json, item.Key);
+        if (item.Operation == "put")
+        {
+            if (Utf8.IsValid(item.Value.Span))
+            {
+                json.WriteString("value", item.Value.Span);
+            }
+            else
+            {
+                json.WriteBase64String("value64", item.Value.Span);
+            }
+        }
+
+        if (item.ContentType is not null)
+        {
+            json.WriteString("contentType", item.ContentType);
+        }
+
+        if (call.IdempotencyKey is not null)
+        {
+            json.WriteString("idempotencyKey", call.IdempotencyKey);
+        }
+
+        json.WriteEndObject();
+    }
+
+    /// <summary>The queue and state for one node. Lock the object itself to access it.</summary>
+    private sealed class Lane
+    {
+        public Queue<PendingWrite> Queue { get; } = new();
+
+        public int InFlight { get; set; }
+
+        /// <summary>When the last request was sent.</summary>
+        public long SentAt { get; set; }
+
+        /// <summary>Whether the timer runs.</summary>
+        public bool IsTimed { get; set; }
+
+        /// <summary>
+        /// Flushes the queued writes. It holds no resources once it has fired, so it is never disposed.
+        /// </summary>
+        public ITimer? Timer { get; set; }
+
+        /// <summary>When the node was found not to support batches; null if it was not.</summary>
+        public long? UnbatchedSince { get; set; }
+    }
+
+    /// <summary>A write that is queued or waiting for its response.</summary>
+    private sealed class PendingWrite(Call call, long since, TimeSpan limit)
+    {
+        private int _taken;
+
+        public Call Call => call;
+
+        public TaskCompletionSource<Attempt?> Completion { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public TimeSpan Left(TimeProvider time) => limit - time.GetElapsedTime(since) is { Ticks: > 0 } left ? left : TimeSpan.FromMilliseconds(1);
+
+        /// <summary>Claims the write, either to send it or to withdraw it. Only the first caller succeeds.</summary>
+        public bool TryClaim() => Interlocked.Exchange(ref _taken, 1) == 0;
+    }
+}

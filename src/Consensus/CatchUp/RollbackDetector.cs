@@ -1,0 +1,75 @@
+using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Node.Consensus.Voting;
+
+namespace RaftCluster.Node.Consensus.CatchUp;
+
+/// <summary>
+/// Detects, from what other nodes have seen of this node (their testimony), that its data folder was rolled back to an
+/// old copy. The log in the folder is a valid prefix of the history, so nothing is discarded: the leader sends the
+/// rest. Until then, the node must not help to elect a candidate that lacks entries that this node has lost.
+/// </summary>
+/// <param name="log">The log.</param>
+/// <param name="votes">The term.</param>
+/// <param name="progress">How much is applied.</param>
+/// <param name="isComplete">Whether the node believes that it has all that it ever acknowledged.</param>
+/// <param name="enterTerm">Moves the node to a later term.</param>
+/// <param name="logger">Where it logs.</param>
+internal sealed partial class RollbackDetector(
+    IRaftLog log, IVoteStore votes, CommitProgress progress, Func<bool> isComplete, Action<long> enterTerm, ILogger logger)
+{
+    private readonly Lock _gate = new();
+    private volatile VoteFloor _floor = VoteFloor.None;
+    private volatile Loss? _loss;
+
+    /// <summary>What a candidate needs for this node's vote.</summary>
+    public VoteFloor Floor => _floor;
+
+    /// <summary>Why this node's rows are older than they once were; null when they are not.</summary>
+    public string? Reason => _loss is { } loss && progress.Applied.Reached < loss.Index ? loss.Why : null;
+
+    /// <summary>Processes another node's testimony.</summary>
+    /// <param name="witness">The other node's name.</param>
+    /// <param name="testimony">What the other node has seen of this node, and what it knows to be committed.</param>
+    /// <param name="sharesHistory">Whether the other node certainly has the same history as this node.</param>
+    public void Receive(string witness, Testimony testimony, bool sharesHistory)
+    {
+        var seen = testimony.Seen;
+        lock (_gate)
+        {
+            // This also restrains a rolled-back majority, whose witness has restarted and remembers nothing about those
+            // nodes.
+            if (sharesHistory && _floor.Committed.IsBefore(testimony.Committed))
+            {
+                _floor = _floor with { Committed = testimony.Committed };
+            }
+
+            if (!isComplete() || (votes.Term >= seen.Term && log.LastIndex >= seen.Index))
+            {
+                return;
+            }
+
+            _floor = _floor with { ForgottenTerm = Math.Max(_floor.ForgottenTerm, seen.Term) };
+            if (_loss is null || _loss.Index < seen.Index)
+            {
+                var why = $"its folder is an old copy: {witness} saw it in term {seen.Term} with entry {seen.Index}, "
+                    + $"and it is in term {votes.Term} with entry {log.LastIndex}";
+                _loss = new Loss(seen.Index, why);
+                Log.SetBack(logger, why);
+            }
+        }
+
+        if (votes.Term < seen.Term)
+        {
+            enterTerm(seen.Term);
+        }
+    }
+
+    private sealed record Loss(long Index, string Why);
+
+    private static partial class Log
+    {
+        [LoggerMessage(1244, LogLevel.Warning, "was rolled back, and serves no read until it has caught up: {Reason}")]
+        public static partial void SetBack(ILogger logger, string reason);
+    }
+}

@@ -1,0 +1,112 @@
+using RaftCluster.Node.Consensus.Raft;
+using RaftCluster.Node.Consensus.Transport;
+
+namespace RaftCluster.Node.Consensus.Elections;
+
+/// <summary>
+/// Checks that followers can connect to the leader; heartbeats prove only the opposite direction. A follower needs its
+/// own connections to the leader for writes and linearizable reads, so it probes them periodically. A leader to which a
+/// majority can't connect hands over the leadership.
+/// </summary>
+internal sealed partial class LeaderReachability(
+    ConsensusOptions options,
+    KnownLeader known,
+    PeerTable peers,
+    LeaderContact contact,
+    LeadershipChanges changes,
+    TimeProvider time,
+    ILogger logger) : Background("reach of the leader")
+{
+    private const int FailuresInARow = 3;
+
+    /// <summary>
+    /// The minimum time between hand-overs. The next leader may be no better, and each hand-over delays writes.
+    /// </summary>
+    private static readonly TimeSpan _betweenHandOvers = TimeSpan.FromMinutes(1);
+
+    private volatile Failure? _failure;
+    private long _handedOverAt;
+
+    /// <summary>Why this node can't connect to the given leader; null when it can.</summary>
+    public string? UnreachableReason(string? leader) =>
+        _failure is { Count: >= FailuresInARow } failure && failure.Leader == leader ? failure.Why : null;
+
+    /// <inheritdoc/>
+    protected override async Task RunAsync(CancellationToken token)
+    {
+        while (true)
+        {
+            await Task.Delay(options.ElectionTimeout * (_failure is null ? 2 : 0.5), time, token).ConfigureAwait(false);
+            var leader = known.Leader;
+            if (leader is not null && peers.Find(leader.Id)?.Link is { } link)
+            {
+                await ProbeAsync(leader.Id, link, token).ConfigureAwait(false);
+                continue;
+            }
+
+            _failure = null;
+            if (leader?.Id == options.Self.Id)
+            {
+                await YieldIfUnreachableAsync(token).ConfigureAwait(false);
+            }
+        }
+    }
+
+    private async Task ProbeAsync(string leader, IPeerLink link, CancellationToken token)
+    {
+        var count = _failure is { } before && before.Leader == leader ? before.Count : 0;
+        try
+        {
+            await link.ConfirmAsync(token).ConfigureAwait(false);
+            _failure = null;
+            if (count >= FailuresInARow)
+            {
+                Log.Reached(logger, leader);
+            }
+        }
+        catch (PeerUnavailableException lost)
+        {
+            // A request that was sent may only be slow. Its connection is closed now, and the next probe needs a new one.
+            var counts = !lost.IsSent && contact.SinceLastContact < options.ElectionTimeout;
+            var why = $"it receives the leader's messages, but can't connect to it: {lost.Message}";
+            _failure = new Failure(leader, counts ? count + 1 : count, why);
+            if (counts && count + 1 == FailuresInARow)
+            {
+                Log.Unreachable(logger, why);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Hands over if a majority of the voters can't connect to this node. Fewer could not elect one of their own
+    /// without reaching it.
+    /// </summary>
+    private async Task YieldIfUnreachableAsync(CancellationToken token)
+    {
+        var cutOff = peers.Others.Where(peer => peer.CannotCall && peer.LastContact < options.ElectionTimeout).ToList();
+        if (options.Failover == FailoverMode.Manual || 2 * cutOff.Count <= peers.Voters.Length
+            || (_handedOverAt != 0 && time.GetElapsedTime(_handedOverAt) < _betweenHandOvers))
+        {
+            return;
+        }
+
+        _handedOverAt = time.GetTimestamp();
+        var names = string.Join(", ", cutOff.Select(peer => peer.Member.Id));
+        Log.HandsOver(logger, names);
+        await changes.HandOverAsync(null, token).ConfigureAwait(false);
+    }
+
+    private sealed record Failure(string Leader, int Count, string Why);
+
+    private static partial class Log
+    {
+        [LoggerMessage(1257, LogLevel.Warning, "is not ready: {Reason}")]
+        public static partial void Unreachable(ILogger logger, string reason);
+
+        [LoggerMessage(1255, LogLevel.Information, "can connect to the leader, {Leader}, again")]
+        public static partial void Reached(ILogger logger, string leader);
+
+        [LoggerMessage(1256, LogLevel.Warning, "hands over the leadership, since {Voters} can't connect to this node")]
+        public static partial void HandsOver(ILogger logger, string voters);
+    }
+}

@@ -1,0 +1,26 @@
+using RaftCluster.Node.Consensus.Raft;
+using RaftCluster.Node.Consensus.Transport;
+
+namespace RaftCluster.Node.Consensus.Elections;
+
+/// <summary>
+/// Keeps the connections that an election needs open, in both directions between any two nodes, because opening them
+/// would take longer than the election itself. Learners are included, so that they are ready when they are promoted.
+/// </summary>
+internal sealed class PeerLinkWarmer(PeerTable peers, ConsensusOptions options) : Background("peer links")
+{
+    private static readonly TimeSpan _maxPause = TimeSpan.FromSeconds(1);
+
+    /// <inheritdoc/>
+    protected override async Task RunAsync(CancellationToken token)
+    {
+        var pause = options.ElectionTimeout < _maxPause ? options.ElectionTimeout : _maxPause;
+        while (true)
+        {
+            // Read the members in each round, because they can change.
+            var links = peers.All.Select(peer => peer.Link).OfType<IPeerLink>();
+            await Task.WhenAll(links.Select(link => link.PrepareAsync(token).AsTask())).ConfigureAwait(false);
+            await Task.Delay(pause, token).ConfigureAwait(false);
+        }
+    }
+}

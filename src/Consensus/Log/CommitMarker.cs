@@ -1,0 +1,60 @@
+using System.Buffers.Binary;
+using RaftCluster.Node.Consensus.Log.Disk;
+
+namespace RaftCluster.Node.Consensus.Log;
+
+/// <summary>
+/// A small file beside the log's folder that records a committed entry. The newest rows may be in memory only, so
+/// without it a node would regard its last writes as uncommitted after a crash, and let a rolled-back majority replace
+/// them silently. The file is not synced, because an older value is still true.
+/// </summary>
+/// <param name="disk">The disk.</param>
+/// <param name="folder">The data folder.</param>
+internal sealed class CommitMarker(IDisk disk, string folder)
+{
+    /// <summary>Its name in the data folder.</summary>
+    public const string FileName = "log.committed";
+
+    private const int Bytes = (2 * sizeof(long)) + sizeof(ulong);
+
+    private readonly string _path = Path.Combine(folder, FileName);
+    private long _written;
+
+    /// <summary>The recorded index; 0 if the file is missing, torn or belongs to another log.</summary>
+    /// <exception cref="DiskException">The disk failed.</exception>
+    public long Read(IRaftLog log)
+    {
+        if (SmallFile.Read(disk, _path) is not { Length: Bytes } bytes || !SmallFile.HasValidChecksum(bytes))
+        {
+            return 0;
+        }
+
+        var index = BinaryPrimitives.ReadInt64LittleEndian(bytes);
+        var term = BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(sizeof(long)));
+        return log.TermAt(index) == term ? index : 0;
+    }
+
+    /// <summary>Records a committed entry, unless it is the one that was recorded last.</summary>
+    public void Write(long index, long term)
+    {
+        if (index == _written)
+        {
+            return;
+        }
+
+        Span<byte> bytes = stackalloc byte[Bytes];
+        BinaryPrimitives.WriteInt64LittleEndian(bytes, index);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes[sizeof(long)..], term);
+        SmallFile.WriteChecksum(bytes);
+        try
+        {
+            using var file = disk.Open(_path, DiskOpen.Create);
+            file.Write(0, bytes);
+            _written = index;
+        }
+        catch (DiskException)
+        {
+            // The next call tries again. A disk that fails for good ends the node through its log.
+        }
+    }
+}

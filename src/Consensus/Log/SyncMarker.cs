@@ -1,0 +1,118 @@
+using System.Buffers.Binary;
+using RaftCluster.Node.Consensus.Log.Disk;
+
+namespace RaftCluster.Node.Consensus.Log;
+
+/// <summary>The position up to which a log was on disk when a sync returned.</summary>
+/// <param name="Sequence">The segment that was written last.</param>
+/// <param name="Salt">Its salt, which no other log's has.</param>
+/// <param name="End">Where its synced records ended.</param>
+internal readonly record struct SyncedUpTo(long Sequence, ulong Salt, long End);
+
+/// <summary>
+/// A small file beside the log's folder that records how far the log was synced. A log that lost its end, or an older
+/// copy of a log, looks like one that was never longer; this file reveals the difference. It is not synced itself, so
+/// it does not slow a sync. It may be older than the log, but never newer.
+/// </summary>
+/// <param name="disk">The disk.</param>
+/// <param name="folder">The data folder.</param>
+/// <param name="applies">
+/// Whether the marker applies to the current log. It does not while the log is being repaired.
+/// </param>
+internal sealed class SyncMarker(IDisk disk, string folder, Func<bool> applies) : IDisposable
+{
+    /// <summary>Its name in the data folder.</summary>
+    public const string FileName = "log.synced";
+
+    private const int Version = 1;
+    private const int Bytes = 48;
+
+    private IDiskFile? _file;
+    private bool _isVoid;
+
+    private static ReadOnlySpan<byte> Magic => "RAFTSYNC"u8;
+
+    /// <summary>Reads the marker of a data folder.</summary>
+    /// <returns>Null when it is missing or unreadable.</returns>
+    /// <exception cref="DiskException">The disk failed.</exception>
+    public static SyncedUpTo? Read(IDisk disk, string folder) =>
+        SmallFile.Read(disk, Path.Combine(folder, FileName)) is { Length: >= Bytes } bytes
+        && bytes.AsSpan(0, 8).SequenceEqual(Magic)
+        && SmallFile.HasValidChecksum(bytes.AsSpan(0, Bytes))
+        && BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(8)) == Version
+            ? new SyncedUpTo(
+                BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(16)),
+                BinaryPrimitives.ReadUInt64LittleEndian(bytes.AsSpan(24)),
+                BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(32)))
+            : null;
+
+    /// <summary>Removes the marker durably, when the log is recreated.</summary>
+    /// <exception cref="DiskException">The disk failed.</exception>
+    public static void Remove(IDisk disk, string folder)
+    {
+        if (disk.List(folder).Contains(FileName))
+        {
+            disk.Delete(Path.Combine(folder, FileName));
+            disk.SyncFolder(folder);
+        }
+    }
+
+    /// <summary>Records that the log was synced, before any waiter is completed.</summary>
+    /// <exception cref="DiskException">The disk failed, and an obsolete marker could not be removed.</exception>
+    public void Write(Segment segment, long end)
+    {
+        if (!applies())
+        {
+            if (!_isVoid)
+            {
+                // The lost log lacks what is acknowledged from now on, so it must not be trusted if it comes back.
+                Remove(disk, folder);
+                _isVoid = true;
+            }
+
+            return;
+        }
+
+        Span<byte> bytes = stackalloc byte[Bytes];
+        Magic.CopyTo(bytes);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes[8..], Version);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes[16..], segment.Header.Sequence);
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes[24..], segment.Salt);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes[32..], end);
+        SmallFile.WriteChecksum(bytes);
+        try
+        {
+            _file ??= disk.Open(Path.Combine(folder, FileName), DiskOpen.Create);
+            _file.Write(0, bytes);
+        }
+        catch (DiskException)
+        {
+            // An older marker is still true. The log's own space was allocated earlier, so the log can continue.
+        }
+    }
+
+    /// <summary>Checks that a recovered log reaches as far as the marker says.</summary>
+    /// <param name="last">Its last segment.</param>
+    /// <param name="index">Its last index.</param>
+    /// <exception cref="LogDamageException">The log has lost its end, or is a different log.</exception>
+    /// <exception cref="DiskException">The disk failed.</exception>
+    public void Check(Segment last, long index)
+    {
+        if (!applies() || Read(disk, folder) is not { } recorded || last.Header.Sequence > recorded.Sequence)
+        {
+            return;
+        }
+
+        var error = last.Header.Sequence < recorded.Sequence ? $"it is the last file, and segment {recorded.Sequence:x16} was written after it"
+            : last.Salt != recorded.Salt ? "it is not the file that this node wrote last: is it an older copy?"
+            : last.End < recorded.End ? $"nothing can be read from here on, though the log was synced up to offset {recorded.End}"
+            : null;
+        if (error is not null)
+        {
+            throw new LogDamageException(last.File.Path, last.End, index + 1, error);
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _file?.Dispose();
+}

@@ -1,0 +1,122 @@
+using RaftCluster.Node.Consensus.Writes;
+
+namespace RaftCluster.Node.Consensus.Members;
+
+/// <summary>
+/// The leader's automatic membership work: it gives a new cluster its state version, keeps the learners' feeds running,
+/// and promotes a learner that has been caught up for a while.
+/// </summary>
+internal sealed partial class MembershipManager(
+    MembershipChanges changes, MembershipRules rules, LearnerFeeds feeds, Func<bool> leads, ConsensusOptions options, TimeProvider time,
+    StateVersionGate versions, CommitProgress progress, ILogger logger) : IAsyncDisposable
+{
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Dictionary<string, (long At, long Last)> _caughtUpSince = new(StringComparer.Ordinal);
+    private Task _running = Task.CompletedTask;
+
+    /// <summary>Starts the background tasks.</summary>
+    public void Start() => _running = Task.WhenAll(
+        BackgroundTasks.RunAsync("membership", OnFailure.EndNode, _ => RunAsync(), _stopping.Token),
+        BackgroundTasks.RunAsync("first state version", OnFailure.EndNode, _ => InitializeVersionEarlyAsync(), _stopping.Token));
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync().ConfigureAwait(false);
+        await _running.ConfigureAwait(false);
+        _stopping.Dispose();
+    }
+
+    private async Task RunAsync()
+    {
+        // These checks need a precision of seconds only, and an idle node should do little.
+        using var timer = new PeriodicTimer(options.HeartbeatInterval * 3, time);
+        try
+        {
+            while (await timer.WaitForNextTickAsync(_stopping.Token).ConfigureAwait(false))
+            {
+                feeds.CloseFinishedLinks();
+                if (leads())
+                {
+                    feeds.StartFeeds();
+                    await InitializeVersionAsync().ConfigureAwait(false);
+                    await PromoteAsync().ConfigureAwait(false);
+                }
+                else
+                {
+                    _caughtUpSince.Clear();
+                }
+            }
+        }
+        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
+        {
+            // The node is stopping.
+        }
+    }
+
+    /// <summary>The first leader does not wait for the timer, so that its first status has the version.</summary>
+    private async Task InitializeVersionEarlyAsync()
+    {
+        try
+        {
+            if (versions.MayBeNew)
+            {
+                await progress.Applied.WaitAsync(1, _stopping.Token).ConfigureAwait(false);
+                await Task.Run(InitializeVersionAsync).ConfigureAwait(false);
+            }
+        }
+        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
+        {
+            // The node is stopping.
+        }
+    }
+
+    private async Task InitializeVersionAsync()
+    {
+        if (versions.MayBeNew || (versions.IsUndecided && changes.View.CommonStateVersion > 0))
+        {
+            _ = await versions.InitializeAsync(_stopping.Token).ConfigureAwait(false);
+        }
+    }
+
+    private async Task PromoteAsync()
+    {
+        var view = changes.View;
+        foreach (var learner in view.Current.Members.Where(member => member is { IsVoter: false, Promotion: Promotion.Auto }))
+        {
+            if (!rules.IsHealthy(view, learner.Id))
+            {
+                _caughtUpSince.Remove(learner.Id);
+                continue;
+            }
+
+            // A few entries may be many bytes, so the learner must also have all entries that existed when it came
+            // close.
+            var health = view.HealthOf(learner.Id);
+            _caughtUpSince.TryAdd(learner.Id, (time.GetTimestamp(), health.Match + health.Lag));
+            var since = _caughtUpSince[learner.Id];
+            if (time.GetElapsedTime(since.At) < options.PromotionAfter || health.Match < since.Last || !view.IsCommitted)
+            {
+                continue;
+            }
+
+            // Promote one learner at a time. Even after a rejection, the next attempt waits the full period again.
+            _caughtUpSince.Remove(learner.Id);
+            using var expiry = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
+            expiry.CancelAfter(options.ElectionTimeout * 4);
+            if (await changes.ChangeAsync(new MemberChange.Alter(learner.Id) { Role = MemberRole.Voter }, expiry.Token).ConfigureAwait(false)
+                is MembershipAnswer.Refused rejected)
+            {
+                Log.NotPromoted(logger, learner.Id, rejected.Detail);
+            }
+
+            return;
+        }
+    }
+
+    private static partial class Log
+    {
+        [LoggerMessage(1311, LogLevel.Information, "{Member} stays a learner for now: {Reason}")]
+        public static partial void NotPromoted(ILogger logger, string member, string reason);
+    }
+}

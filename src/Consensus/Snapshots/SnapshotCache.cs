@@ -1,0 +1,184 @@
+using System.Collections.Immutable;
+using System.Security.Cryptography;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Consensus.Snapshots;
+
+/// <summary>
+/// Caches the checkpoints (copies) of this node's rows that are being sent. Several followers share one copy. It stays
+/// for a while after its last use, so that an interrupted transfer can resume, and the log after it is retained as
+/// long.
+/// </summary>
+internal sealed class SnapshotCache(
+    IStateMachine machine, StoreFolders folders, Func<long, ConfigurationAt> configurationAt, TimeProvider time, Action<string, string> onRemoveFailed)
+    : IAsyncDisposable
+{
+    /// <summary>How long an unused copy stays.</summary>
+    private static readonly TimeSpan _linger = TimeSpan.FromMinutes(1);
+
+    /// <summary>
+    /// The maximum age of a copy for a new transfer. The younger the copy, the less of the log must follow it.
+    /// </summary>
+    private static readonly TimeSpan _maxAge = TimeSpan.FromMinutes(5);
+
+    private readonly AsyncLock _making = new();
+    private readonly Lock _gate = new();
+    private readonly List<CachedSnapshot> _copies = [];
+    private bool _disposed;
+
+    /// <summary>
+    /// The lowest index of any copy; null when there is none. The log must keep the entries after it.
+    /// </summary>
+    public long? Lowest
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _copies.Count == 0 ? null : _copies.Min(copy => copy.Manifest.Position.Index);
+            }
+        }
+    }
+
+    /// <summary>Returns a new or recent copy. The caller must pass it to <see cref="Return"/>.</summary>
+    /// <param name="atLeast">The minimum index of the copy.</param>
+    /// <param name="resumable">
+    /// The copy of an interrupted transfer, which is reused however old it is; null for none.
+    /// </param>
+    /// <param name="token">Ends the wait for one that another user is making.</param>
+    /// <exception cref="StorageException">The copy can't be made, or is damaged: its files are those of this node's rows.</exception>
+    public async Task<CachedSnapshot> AcquireAsync(long atLeast, CachedSnapshot? resumable, CancellationToken token)
+    {
+        using var permit = await _making.AcquireAsync(token).ConfigureAwait(false);
+        if (Reuse(atLeast, resumable) is { } made)
+        {
+            return made;
+        }
+
+        // RocksDB flushes its memory first, so this must not run on a thread that others wait for.
+        var copy = await Task.Run(Make, CancellationToken.None).ConfigureAwait(false);
+        lock (_gate)
+        {
+            _copies.Add(copy);
+        }
+
+        return copy;
+    }
+
+    /// <summary>Ends a use of a copy.</summary>
+    public void Return(CachedSnapshot copy)
+    {
+        lock (_gate)
+        {
+            if (--copy.Users == 0 && !_disposed)
+            {
+                copy.Expiry = time.CreateTimer(_ => Expire(copy), null, _linger, Timeout.InfiniteTimeSpan);
+            }
+        }
+    }
+
+    /// <summary>Waits until no copy is being made, and prevents new ones.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        await _making.AcquireAsync().ConfigureAwait(false);
+        lock (_gate)
+        {
+            _disposed = true;
+            foreach (var copy in _copies)
+            {
+                copy.Expiry?.Dispose();
+            }
+        }
+    }
+
+    private CachedSnapshot? Reuse(long atLeast, CachedSnapshot? resumable)
+    {
+        lock (_gate)
+        {
+            var copy = _copies.FindLast(copy =>
+                copy.Manifest.Position.Index >= atLeast && (copy == resumable || time.GetElapsedTime(copy.MadeAt) < _maxAge));
+            if (copy is not null)
+            {
+                copy.Users++;
+                copy.Expiry?.Dispose();
+                copy.Expiry = null;
+            }
+
+            return copy;
+        }
+    }
+
+    private CachedSnapshot Make()
+    {
+        var folder = folders.NextCopy();
+        var position = machine.Checkpoint(folder);
+        try
+        {
+            // Verify, so that a corrupt block of this node does not spread to all others.
+            RowStore.Verify(folder);
+        }
+        catch (StorageException)
+        {
+            Remove(folder);
+            throw;
+        }
+
+        Span<byte> id = stackalloc byte[16];
+        RandomNumberGenerator.Fill(id);
+        var files = new DirectoryInfo(folder).EnumerateFiles()
+            .OrderBy(file => file.Name, StringComparer.Ordinal)
+            .Select(file => new SnapshotFile(file.Name, file.Length))
+            .ToImmutableArray();
+        return new CachedSnapshot(
+            folder,
+            new SnapshotManifest(BitConverter.ToUInt128(id), position, files, configurationAt(position.Index)),
+            time.GetTimestamp())
+        { Users = 1 };
+    }
+
+    private void Remove(string folder)
+    {
+        try
+        {
+            folders.Remove(folder);
+        }
+        catch (IOException failure)
+        {
+            // The folder only occupies disk space until the next start.
+            onRemoveFailed(folder, failure.Message);
+        }
+    }
+
+    /// <summary>Removes a copy, unless it is in use.</summary>
+    public void Expire(CachedSnapshot copy)
+    {
+        lock (_gate)
+        {
+            if (copy.Users > 0 || _disposed || !_copies.Remove(copy))
+            {
+                return;
+            }
+
+            copy.Expiry?.Dispose();
+        }
+
+        Remove(copy.Folder);
+    }
+}
+
+/// <summary>A copy of the rows in a <see cref="SnapshotCache"/>.</summary>
+internal sealed class CachedSnapshot(string folder, SnapshotManifest manifest, long madeAt)
+{
+    public string Folder => folder;
+
+    public SnapshotManifest Manifest => manifest;
+
+    public long MadeAt => madeAt;
+
+    /// <summary>The number of current users. Guarded by the cache's lock.</summary>
+    public int Users { get; set; }
+
+    /// <summary>Removes the copy when it has been unused for a while. Guarded by the cache's lock.</summary>
+    public ITimer? Expiry { get; set; }
+}

@@ -1,0 +1,12 @@
+namespace RaftCluster.Node.Consensus.Transport;
+
+/// <summary>The text of a rejected hello that both ends of a connection recognize.</summary>
+internal static class HelloRejection
+{
+    public const string NotNow = "is starting or stopping";
+
+    /// <summary>
+    /// Whether a rejection only says that the node is starting or stopping, which is not worth a warning.
+    /// </summary>
+    public static bool IsTransient(string rejection) => rejection.EndsWith(NotNow, StringComparison.Ordinal);
+}

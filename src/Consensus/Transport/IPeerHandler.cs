@@ -1,0 +1,46 @@
+using RaftCluster.Node.Consensus.Log;
+
+namespace RaftCluster.Node.Consensus.Transport;
+
+/// <summary>The handlers for the requests that a node receives from other nodes.</summary>
+internal interface IPeerHandler
+{
+    /// <summary>Handles a leader's entries or heartbeat.</summary>
+    /// <param name="leader">Who sent them.</param>
+    /// <param name="request">The request.</param>
+    /// <param name="entries">Its entries.</param>
+    /// <param name="knowsRecovery">Whether the leader respects <see cref="AppendReply.Recovery"/>.</param>
+    /// <param name="token">Cancelled when the leader waits no longer.</param>
+    ValueTask<AppendReply> AppendAsync(
+        string leader, AppendRequest request, LogEntry[] entries, bool knowsRecovery, CancellationToken token);
+
+    /// <summary>Called when a node's replication connection has closed.</summary>
+    void Disconnected(string other);
+
+    /// <summary>Handles a candidate's request for a vote or a pre-vote.</summary>
+    ValueTask<VoteReply> VoteAsync(string candidate, VoteRequest vote, CancellationToken token);
+
+    /// <summary>Starts an election on the leader's order.</summary>
+    /// <param name="term">The term that the leader leads in.</param>
+    /// <param name="token">Cancelled when the leader waits no longer.</param>
+    /// <returns>The reason to decline; null when it campaigns.</returns>
+    ValueTask<string?> TakeOverAsync(long term, CancellationToken token);
+
+    /// <summary>Confirms this node's leadership with a round to the majority; null when it can't.</summary>
+    ValueTask<ReadIndexReply?> ReadIndexAsync(CancellationToken token);
+
+    /// <summary>Proposes the transactions that a follower has forwarded, if this node leads.</summary>
+    /// <returns>
+    /// For each batch, the outcomes of its transactions; null when it was not accepted, and the follower should forward
+    /// the request itself.
+    /// </returns>
+    ValueTask<Proposal[]?[]> ProposeAsync(ProposalBatch[] batches, CancellationToken token);
+
+    /// <summary>Handles a request from another replica of the tables without a leader.</summary>
+    /// <exception cref="InvalidDataException">This node has no replica, or the request is invalid.</exception>
+    ValueTask<byte[]> HandleReplicaRequestAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token) =>
+        throw new InvalidDataException("this node has no replica of leaderless tables");
+
+    /// <summary>Handles a frame of a snapshot.</summary>
+    ValueTask<byte[]> ReceiveSnapshotAsync(FrameKind kind, ReadOnlyMemory<byte> body, CancellationToken token);
+}

@@ -1,0 +1,149 @@
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Consensus.Writes;
+
+/// <summary>
+/// Decides which of the waiting proposals fit into the next entry, given the free disk space. A proposal's cost is
+/// estimated when its turn comes, from the rows as they are then. So it waits behind others that need the space, and is
+/// rejected only if it does not fit alone.
+/// </summary>
+/// <param name="self">This node, which leads.</param>
+/// <param name="store">The rows.</param>
+/// <param name="diskSpace">The free space on this node's disk. The argument says whether to measure it again.</param>
+/// <param name="majority">
+/// The voter with the least space in the majority with the most; null when none has reported.
+/// </param>
+internal sealed class DiskAdmission(
+    string self, IStateMachine store, Func<bool, Room> diskSpace, Func<(string Node, PeerRoom Room)?> majority)
+{
+    /// <summary>A cost that always fits into the reserve of a disk that is not low.</summary>
+    private const long AlwaysAllowedBytes = 16 << 20;
+
+    /// <summary>
+    /// A write this small is accepted when larger ones are rejected: a lease may hold a lock or a dead service's
+    /// address, and a saved position lets history be dropped.
+    /// </summary>
+    private const long SmallWriteBytes = 4 << 10;
+
+    /// <summary>
+    /// Even small writes leave this much free. Without it no file can be rewritten, so no space is reclaimed.
+    /// </summary>
+    private const long RewriteReserveBytes = 16 << 20;
+
+    /// <summary>The bytes that one transaction may cost now.</summary>
+    public long MaxCost => Measure(refresh: true).MaxAlone;
+
+    /// <summary>Sets the <see cref="PendingProposal.Rejection"/> of the first proposals.</summary>
+    /// <param name="waiting">The proposals in their order; at least one.</param>
+    /// <param name="isApplied">Whether the rows reflect all earlier entries.</param>
+    /// <returns>How many proposals were decided, at least one. The others wait for a later entry.</returns>
+    public int Admit(ReadOnlySpan<PendingProposal> waiting, bool isApplied)
+    {
+        // Fast path: accept the proposals whose worst-case costs fit together, without reading rows.
+        var disk = Measure(refresh: false);
+var count = 0;
+var worst = 0L;
+        while (!disk.IsLow && count < waiting.Length && (worst += waiting[count].WorstCost) <= disk.MaxTogether)
+        {
+            count++;
+        }
+
+        if (count == waiting.Length)
+        {
+            return count;
+        }
+
+        try
+        {
+            using var tolerance = Invariant.Tolerate();
+            return isApplied ? AdmitByCost(waiting) : Math.Max(count, AdmitByCost(waiting[..1]));
+        }
+        catch (Exception unread) when (unread is StorageException or ObjectDisposedException or InvariantException)
+        {
+            // The node is stopping, or a caller has cancelled and reused its buffer. A real fault shows when the entry
+            // is applied.
+            return 1;
+        }
+    }
+
+    private int AdmitByCost(ReadOnlySpan<PendingProposal> waiting)
+    {
+        var disk = Measure(refresh: true);
+        using var rows = store.Read();
+        EntryCost? accepted = null;
+        for (var at = 0; at < waiting.Length; at++)
+        {
+            var transaction = EntryReader.ReadStandalone(waiting[at].Transaction.Span);
+            if (disk.IsLow && Growth.MayGrowUserTables(transaction))
+            {
+                waiting[at].Rejection = new Proposal.NoRoom(disk.Node, disk.Free, MaxCost: null);
+                continue;
+            }
+
+            var maxCost = accepted is null ? disk.MaxCostFor(transaction) : Math.Min(disk.MaxTogether, disk.MaxCostFor(transaction));
+            var cost = accepted ?? new EntryCost(rows, Math.Max(maxCost, disk.MaxTogether), disk.IsLow ? 0 : disk.MaxTogether / 4);
+            cost.Add(transaction);
+            if (cost.Bytes <= maxCost)
+            {
+                accepted = cost;
+            }
+            else if (accepted is null)
+            {
+                waiting[at].Rejection = new Proposal.NoRoom(disk.Node, disk.Free, maxCost);
+            }
+            else
+            {
+                return at;
+            }
+        }
+
+        return waiting.Length;
+    }
+
+    /// <summary>
+    /// The tighter of this node's disk and the majority's. A follower has the leader's rows, so it needs about the same
+    /// working space.
+    /// </summary>
+    private Disk Measure(bool refresh)
+    {
+        var local = diskSpace(refresh);
+        var disk = new Disk(self, local.Free, local, local.IsLow, refresh ? store.UnflushedBytes : 0);
+        return majority() is var (node, other) && (other.Free < local.Free || (other.IsLow && !local.IsLow))
+            ? disk with { Node = node, Free = Math.Min(local.Free, other.Free), IsLow = local.IsLow || other.IsLow }
+            : disk;
+    }
+
+    /// <summary>The disk that an entry must fit on.</summary>
+    private readonly record struct Disk(string Node, long Free, Room Local, bool IsLow, long Unwritten)
+    {
+        /// <summary>
+        /// The limit for one transaction. A fraction of the remaining space is always allowed, so that a low disk can
+        /// be cleared.
+        /// </summary>
+        public long MaxAlone => Math.Max(Math.Max((Left - Local.Working) / 2, Left / 8), IsLow ? 0 : AlwaysAllowedBytes);
+
+        /// <summary>
+        /// The limit for transactions that share an entry. It leaves the reserve untouched: writes that can wait must
+        /// not use it, and followers report their space late.
+        /// </summary>
+        public long MaxTogether => Math.Max((Left - Local.Working - Local.Reserve) / 4, Math.Min(MaxAlone, AlwaysAllowedBytes));
+
+        private long Left => Math.Max(0, Free - Unwritten - Local.Margin);
+
+        public long MaxCostFor(in TransactionView transaction)
+        {
+            var maxCost = MaxAlone;
+            var endsLeases = transaction.Transaction?.Then is [Operation.EndLeases or Operation.TrimLease];
+            if (IsLow && endsLeases)
+            {
+                // Lease expiry is not throttled, so it leaves half of the reserve to the rewrites that reclaim space.
+                maxCost = Math.Clamp((Free - Unwritten - (Local.Reserve / 2)) / 2, 0, maxCost);
+            }
+
+            var allowsSmallWrite = maxCost < SmallWriteBytes && (Free - Unwritten > Math.Min(Local.Reserve / 2, RewriteReserveBytes)
+                || (!endsLeases && Growth.NamesOnlySystemTables(transaction)));
+            return allowsSmallWrite ? SmallWriteBytes : maxCost;
+        }
+    }
+}

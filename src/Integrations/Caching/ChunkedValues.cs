@@ -1,0 +1,204 @@
+using System.Collections.Concurrent;
+using RaftCluster.Client;
+
+namespace RaftCluster.Extensions.Caching;
+
+/// <summary>
+/// Stores values that are too large for one row as several chunks. Each value has a unique id, and its entry is written
+/// after its chunks, so a reader never gets a partial value or a mix of two.
+/// </summary>
+internal sealed class ChunkedValues(CacheTable table)
+{
+    /// <summary>In base64 this fits a node's default limit of 1 MiB.</summary>
+    internal const int ChunkLength = 512 * 1024;
+
+    internal const int MaxChunks = 64;
+
+    /// <summary>Milliseconds by which chunks outlive their entry, which is written later.</summary>
+    private const long ChunkGraceMs = TimeSpan.MillisecondsPerMinute;
+
+    /// <summary>Microseconds after which a chunk without an entry is considered abandoned by its writer.</summary>
+    private const long AbandonedAfterMicroseconds = 10 * TimeSpan.MicrosecondsPerMinute;
+
+    /// <summary>
+    /// Replaces the chunk number in the key of a marker row, which records that the value's entry was written.
+    /// </summary>
+    private const string Finished = "finished";
+
+    private const int MaximumSeen = 10_000;
+
+    /// <summary>The keys whose values were long when this process last read or wrote them.</summary>
+    private readonly ConcurrentDictionary<string, bool> _seen = new();
+
+    internal bool WasSeen(CacheKey key) => !_seen.IsEmpty && _seen.ContainsKey(key.Row);
+
+    /// <returns>The entry that names the parts.</returns>
+    internal async Task<CacheRow> WriteAsync(
+        CacheKey key, CacheRow whole, long now, CancellationToken cancellationToken)
+    {
+        var value = whole.Value;
+var timeToLive = whole.Expiry.TimeToLive(now, ChunkGraceMs);
+        var parts = (value.Length + ChunkLength - 1) / ChunkLength;
+        var entry = whole with { Value = default, Id = Guid.NewGuid().ToString("N"), Parts = parts };
+        MarkSeen(key);
+        try
+        {
+            foreach (var row in Keys(key, entry))
+            {
+                var part = value[..Math.Min(ChunkLength, value.Length)];
+                _ = await table.PutAsync(row, new CacheRow(part, null, null, null, 0), timeToLive, cancellationToken);
+                value = value[part.Length..];
+            }
+        }
+        catch (Exception failed)
+            when (failed is OperationCanceledException or RaftClusterException { Problem: not null })
+        {
+            await RemoveAsync($"{key.ChunkPrefix}{entry.Id}/", CancellationToken.None);
+            throw;
+        }
+
+        return entry;
+    }
+
+    /// <returns>Null when a part is gone.</returns>
+    internal async Task<byte[]?> ReadAsync(CacheKey key, CacheRow entry, CancellationToken cancellationToken)
+    {
+        MarkSeen(key);
+        using var value = new MemoryStream();
+        foreach (var row in Keys(key, entry))
+        {
+            if (CacheRow.Read(await table.GetAsync(row, cancellationToken)) is not { } part)
+            {
+                return null;
+            }
+
+            value.Write(part.Value.Span);
+        }
+
+        return value.ToArray();
+    }
+
+    internal async Task TouchAsync(CacheKey key, CacheRow entry, long now, CancellationToken cancellationToken)
+    {
+        foreach (var row in Keys(key, entry))
+        {
+            _ = await table.TouchAsync(row, entry.Expiry.TimeToLive(now, ChunkGraceMs), cancellationToken);
+        }
+    }
+
+    /// <summary>
+    /// Deletes the chunks that a write has made obsolete, and those that earlier writers left behind.
+    /// </summary>
+    /// <param name="key">The entry's key.</param>
+    /// <param name="own">The entry that was written.</param>
+    /// <param name="replaced">The entry that was there just before.</param>
+    /// <param name="written">The time of the write.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    internal async Task RemoveUnusedAsync(
+        CacheKey key, CacheRow own, CacheRow? replaced, long written, CancellationToken cancellationToken)
+    {
+        if (own.Parts == 0)
+        {
+            _ = _seen.TryRemove(key.Row, out _);
+        }
+
+        try
+        {
+            var parts = await table.ListKeysAsync(key.ChunkPrefix, cancellationToken).ToListAsync(cancellationToken);
+            if (own.Parts > 0 && parts.Exists(part => IdOf(part) != own.Id && IdOf(part) != replaced?.Id))
+            {
+                // A concurrent writer may replace this entry without having seen it. Each writer marks itself finished
+                // and then lists again, so the last one sees them all.
+                var mark = new CacheRow(default, null, null, null, 0);
+                var timeToLive = TimeSpan.FromMicroseconds(AbandonedAfterMicroseconds);
+                _ = await table.PutAsync($"{key.ChunkPrefix}{own.Id}/{Finished}", mark, timeToLive, cancellationToken);
+                parts = await table.ListKeysAsync(key.ChunkPrefix, cancellationToken).ToListAsync(cancellationToken);
+            }
+
+            // An entry that was written and is not the current one never comes back.
+            var finished = parts.Where(part => part.Key.EndsWith(Finished, StringComparison.Ordinal)).Select(IdOf)
+                .Append(own.Id).Append(replaced?.Id).ToHashSet();
+            var row = await table.GetAsync(key.Row, cancellationToken);
+            // A table that reads from one replica may still show the entry from before.
+            var current = row is null || row.Revision < written ? own : CacheRow.Read(row);
+            foreach (var part in parts.Where(part => IdOf(part) != current?.Id))
+            {
+                if (finished.Contains(IdOf(part)) || part.Revision < written - AbandonedAfterMicroseconds)
+                {
+                    _ = await table.DeleteAsync(part.Key, cancellationToken);
+                }
+            }
+        }
+        catch (RaftClusterException)
+        {
+            // The caller's write succeeded. Leftover chunks expire, or are deleted with the key's next large value.
+        }
+
+        string? IdOf(Row part) => ChunkedValues.IdOf(key, part);
+    }
+
+    /// <summary>Deletes the chunks of a large value that a small one has replaced without reading it first.</summary>
+    /// <remarks>A concurrent writer of a long value may lose its parts here. Its entry then reads as missing.</remarks>
+    /// <param name="key">The entry's key.</param>
+    /// <param name="written">The time of the short value's write.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    internal async Task RemoveReplacedAsync(CacheKey key, long written, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var parts = await table.ListKeysAsync(key.ChunkPrefix, cancellationToken).ToListAsync(cancellationToken);
+            if (parts.Count == 0)
+            {
+                return;
+            }
+
+            var row = await table.GetAsync(key.Row, cancellationToken);
+            var current = row?.Revision > written ? CacheRow.Read(row)?.Id : null;
+            var older = parts.GroupBy(part => IdOf(key, part))
+                .Where(value => value.Key != current && value.All(part => part.Revision < written));
+            foreach (var part in older.SelectMany(value => value))
+            {
+                _ = await table.DeleteAsync(part.Key, cancellationToken);
+            }
+        }
+        catch (RaftClusterException)
+        {
+            // The caller's write succeeded. Leftover chunks expire, or are deleted with the key's next removal or large
+            // value.
+        }
+    }
+
+    internal Task RemoveAllAsync(CacheKey key, CancellationToken cancellationToken)
+    {
+        _ = _seen.TryRemove(key.Row, out _);
+        return RemoveAsync(key.ChunkPrefix, cancellationToken);
+    }
+
+    private async Task RemoveAsync(string prefix, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await foreach (var part in table.ListKeysAsync(prefix, cancellationToken))
+            {
+                _ = await table.DeleteAsync(part.Key, cancellationToken);
+            }
+        }
+        catch (RaftClusterException)
+        {
+            // Leftover chunks expire, or are deleted with the key's next removal or large value.
+        }
+    }
+
+    private void MarkSeen(CacheKey key)
+    {
+        if (_seen.TryAdd(key.Row, true) && _seen.Count > MaximumSeen)
+        {
+            _seen.Clear();
+        }
+    }
+
+    private static string IdOf(CacheKey key, Row part) => part.Key[key.ChunkPrefix.Length..].Split('/')[0];
+
+    private static IEnumerable<string> Keys(CacheKey key, CacheRow entry) =>
+        Enumerable.Range(0, entry.Parts).Select(part => $"{key.ChunkPrefix}{entry.Id}/{part}");
+}

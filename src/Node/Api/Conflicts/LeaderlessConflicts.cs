@@ -1,0 +1,50 @@
+using System.Globalization;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Replication.Leaderless;
+using RaftCluster.Node.Replication.Sites;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// Converts the versions of rows of tables without a leader to the form that responses about conflicts use.
+/// </summary>
+internal static class LeaderlessConflicts
+{
+    /// <summary>Lists the rows that have an open conflict in this node's replica.</summary>
+    /// <param name="request">The request.</param>
+    /// <param name="table">The table.</param>
+    /// <param name="start">The first key; null to start at the beginning.</param>
+    /// <param name="max">The maximum number of rows.</param>
+    public static async ValueTask<IReadOnlyList<ShownConflict>> ListAsync(
+        RequestContext request, Table table, byte[]? start, int max)
+    {
+        var site = SiteOf(request);
+        var found = await request.Node.Leaderless!.Admin.FindConflictsAsync(
+            table, start, max, ConflictRequests.MaxBytes, request.Aborted);
+        return [.. found.Select(row => ToView(table, row.Key, row.Context, row.Versions, site))];
+    }
+
+    /// <summary>Converts the versions of a row that was read.</summary>
+    public static ShownConflict ToView(RequestContext request, Table table, byte[] key, RowOutcome.Found found) =>
+        ToView(table, key, found.Context, found.Versions, SiteOf(request));
+
+    private static ShownConflict ToView(
+        Table table, byte[] key, string context, IReadOnlyList<ShownRow> versions, string? site)
+    {
+        var state = versions.Count > 1 ? VersionState.Open : VersionState.Current;
+        long? ttlIfPermanent = table.Definition.Leaderless!.TtlMs > 0 ? 0 : null;
+        return new ShownConflict(key, context, [.. versions.Select(ToVersionView)]);
+
+        ShownVersion ToVersionView(ShownRow version)
+        {
+            var id = string.Create(CultureInfo.InvariantCulture, $"{version.Origin:x16}-{version.Revision}");
+            return new(id, site, version.Revision, version.Value, state) { TtlMs = version.TtlMs ?? ttlIfPermanent };
+        }
+    }
+
+    private static string? SiteOf(RequestContext request)
+    {
+        using var rows = request.Node.Store.Read();
+        return SiteRow.ReadAll(rows).Own?.Name;
+    }
+}

@@ -1,0 +1,110 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Space;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// Rejects writes that add data while disks are low on free space. This is an early check: <c>DiskAdmission</c> checks the
+/// cost of each write when the leader builds its log entry.
+/// </summary>
+internal static class DiskSpaceChecks
+{
+    private const string Advice =
+        "give the disk more space; or delete rows and then drop their history (raftctl compact, POST /v1/compact): "
+        + "that still works, and writes resume automatically once there is free space";
+
+    /// <summary>Whether <see cref="Reject"/> rejects writes that grow.</summary>
+    public static bool IsLow(NodeServices node) => LowDisks(node).Length > 0;
+
+    /// <summary>
+    /// Rejects a write that adds data while this node's disk is low, or while so many voters' disks are low that one
+    /// more could leave no majority with free space. A single low follower among enough others does not block the
+    /// cluster.
+    /// </summary>
+    /// <param name="node">This node, which leads.</param>
+    /// <param name="transaction">The transaction to propose, without its idempotency key and fences.</param>
+    /// <returns>Null if the write is accepted.</returns>
+    public static Problem? Reject(NodeServices node, ReadOnlySpan<byte> transaction)
+    {
+        var full = LowDisks(node);
+        if (full.Length == 0 || !Growth.MayGrow(transaction))
+        {
+            return null;
+        }
+
+        if (full is [{ Needed: { } needed } local])
+        {
+            return Full(
+                $"the disk of {local.Node}, which leads, has {ByteSize.Format(local.Free)} left for {local.Folder}, below the "
+                + $"{ByteSize.Format(needed)} that the reserve (--disk-reserve) and rewriting its files need; "
+                + $"nothing was done: {Advice}",
+                full);
+        }
+
+        return Full(
+            $"the disks of {string.Join(" and ", full.Select(disk => $"{disk.Node} ({ByteSize.Format(disk.Free)} left)"))} are below their reserves, "
+            + $"which leaves no majority of voters with free space; nothing was done: {Advice}",
+            full);
+    }
+
+    /// <summary>
+    /// Why this node lacks the disk space to apply so many bytes from another site at once; null when it has enough.
+    /// </summary>
+    public static string? RejectMerge(NodeServices node, ReadOnlySpan<byte> transaction, long bytes)
+    {
+        if (Reject(node, transaction) is { } full)
+        {
+            return full.Detail;
+        }
+
+        return bytes > MaxMerge(node)
+            ? $"the disks have too little free space. A transaction has {ByteSize.Format(bytes)} or more with the rows that it "
+                + "replaces, and needs 14 times as much free, beside the working space: give the disks more space"
+            : null;
+    }
+
+    /// <summary>The maximum number of bytes from another site that the disks can accept at once.</summary>
+    /// <remarks>
+    /// It is a little less than the check of the log entry allows, so that no link stages changes in vain.
+    /// </remarks>
+    public static long MaxMerge(NodeServices node) => node.Consensus.CostLimit / (EntryCost.PerMergedByte + 1);
+
+    /// <summary>The error for a write that a disk had no space for when its log entry was built.</summary>
+    public static Problem RejectionOf(Proposal.NoRoom full)
+    {
+        var left = $"the disk of {full.Node} has {ByteSize.Format(full.Free)} left";
+        return Full(
+            full.MaxCost is { } max
+                ? $"{left}: of rows that are removed or replaced one by one, which stay as history until that is "
+                    + $"dropped, {ByteSize.Format(max)} may go at once; nothing was done: change less at once, "
+                    + "and drop history (raftctl compact, POST /v1/compact) before the next"
+                : $"{left}, which is below its reserve (--disk-reserve); nothing was done: {Advice}",
+            [new FullDisk(full.Node, null, full.Free, null)]);
+    }
+
+    /// <summary>
+    /// This node's disk if it is low; otherwise the voters' disks that leave no majority with free space.
+    /// </summary>
+    private static FullDisk[] LowDisks(NodeServices node)
+    {
+        if (node.Space?.GetRecent() is { IsLow: true } low)
+        {
+            return [new FullDisk(node.Space.Node, node.Space.Folder, low.Free, NeededBy(low))];
+        }
+
+        return node.Consensus.VotersLowOnSpace is { Count: > 0 } voters
+            ? [.. voters.Select(static voter => new FullDisk(voter.Member.Id, null, voter.DiskSpace!.Free, null))]
+            : [];
+    }
+
+    /// <summary>
+    /// The free space that a low disk needs. A disk stays low until it is a little above the threshold.
+    /// </summary>
+    private static long NeededBy(Room low) =>
+        low.Free < low.Reserve + low.Working ? low.Reserve + low.Working : Reserve.RecoveryThreshold(low.Reserve, low.Working);
+
+    private static Problem Full(string detail, IReadOnlyList<FullDisk> disks) =>
+        new(ProblemCode.DiskFull, detail) { Retryable = true, FullDisks = disks };
+}

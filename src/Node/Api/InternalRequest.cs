@@ -1,0 +1,36 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Routing;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// The context for a write that the node proposes by itself. It has no caller, and no request that could be forwarded
+/// to the leader.
+/// </summary>
+/// <param name="node">This node.</param>
+internal sealed class InternalRequest(NodeServices node) : RequestContext
+{
+    /// <inheritdoc/>
+    public override NodeServices Node => node;
+
+    /// <inheritdoc/>
+    public override CallerOptions Options { get; } = new();
+
+    /// <inheritdoc/>
+    public override CancellationToken Aborted => node.Health.Ending;
+
+    /// <inheritdoc/>
+    public override bool MayChange => true;
+
+    /// <inheritdoc/>
+    public override ValueTask RespondAsync(Result result) => default;
+
+    /// <summary>Reports an unknown outcome, because there is no request to forward.</summary>
+    public override ValueTask<Forwarded> ForwardAsync(Member to, ReadOnlyMemory<byte> body, Deadline deadline) =>
+        new(Forwarded.Unknown);
+
+    /// <inheritdoc/>
+    public override Hash128 HashOf(ReadOnlySpan<byte> body) =>
+        throw new InvariantException("a node's own proposal has no idempotency key");
+}

@@ -1,0 +1,55 @@
+using RaftCluster.Node.Core.Routing;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Replication.Leaderless;
+using RaftCluster.StateMachine.Versions;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// Forwards a write to a member that owns the row's partition, for placed tables that keep concurrent versions. A node
+/// that is no owner needs a new origin (its id in version vectors) each time it has handed the row off, and a row can
+/// record only a limited number of origins.
+/// </summary>
+internal static class OwnerForwarding
+{
+    /// <summary>Forwards or redirects the request to an owner, unless this node is one or can reach none.</summary>
+    /// <returns>Whether a response was sent. If not, nothing was done.</returns>
+    public static ValueTask<bool> TryAsync(
+        RequestContext request, Table table, byte[]? key, ReadOnlyMemory<byte> body) =>
+        key is null || table.Definition.Conflicts == ConflictRule.Newest || !Partitions.ArePlaced(table)
+        || request.Options.IsForwarded
+            ? default
+            : ForwardAsync(request, table, key, body);
+
+    private static async ValueTask<bool> ForwardAsync(
+        RequestContext request, Table table, byte[] key, ReadOnlyMemory<byte> body)
+    {
+        using var deadline = request.StartDeadline();
+        if (await request.Node.Leaderless!.Placement.FindWriterAsync(table, key, deadline.Token) is not { } name
+            || ClusterRequests.MemberOf(request.Node, name) is not { } owner)
+        {
+            return false;
+        }
+
+        if (request.Options.NeverForward)
+        {
+            await request.RespondAsync(new Result.Redirect(owner));
+            return true;
+        }
+
+        var forwarded = await request.ForwardAsync(owner, body, deadline);
+        if (forwarded == Forwarded.NothingDone)
+        {
+            return false;
+        }
+
+        await request.RespondAsync(forwarded == Forwarded.Answered
+            ? new Result.AnsweredElsewhere()
+            : new Result.Refused(new Problem(
+                ProblemCode.CopiesTimeout,
+                $"no response came from {name}, which holds the row, after the write was sent to it. Read the row "
+                + "before you write it again: that would be a new write")
+            { Outcome = ProblemOutcome.Unknown }));
+        return true;
+    }
+}

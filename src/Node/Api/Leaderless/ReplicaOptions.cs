@@ -1,0 +1,116 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Replication.Leaderless;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// The options of a request that apply only to tables without a leader: the quorum sizes, sloppiness, and the context
+/// of a write.
+/// </summary>
+/// <param name="first">The name of the first such header or parameter in the request.</param>
+internal sealed class ReplicaOptions(string first)
+{
+    /// <summary>How many replicas must store a write; null if not specified.</summary>
+    public int? W { get; set; }
+
+    /// <summary>How many replicas must respond to a read; null if not specified.</summary>
+    public int? R { get; set; }
+
+    /// <summary>Whether fewer are enough when the others are unreachable; null if not specified.</summary>
+    public bool? Sloppy { get; set; }
+
+    /// <summary>The name of the first such header or parameter in the request.</summary>
+    public string First => first;
+
+    /// <summary>The context of the versions that a write replaces; null if not specified.</summary>
+    public string? Resolve { get; set; }
+
+    /// <summary>Reads the options of a read.</summary>
+    /// <returns>The validation error; null if they are valid.</returns>
+    public static Problem? OfRead(RequestContext request, Table table, int? n, out RowOptions rowOptions)
+    {
+        var options = request.Options;
+var replicas = request.Options.Copies;
+        // An explicit request for a linearizable read overrides the table's defaults.
+        var isStrict = replicas?.R is null && options.SpecifiesConsistency
+            && options.Consistency == ReadConsistency.Linearizable;
+        rowOptions = new RowOptions(
+            R: replicas?.R
+                ?? (isStrict
+                    ? AtLeastMajority(request, table, table.Definition.Leaderless!.R)
+                    : options.Consistency == ReadConsistency.Local ? 1 : null),
+            Sloppy: replicas?.Sloppy ?? (isStrict ? false : null),
+            N: n);
+        if (options.IfMatch is not null)
+{
+return ConditionNotSupported(HeaderNames.IfMatch);
+}
+
+if (replicas?.W is not null)
+{
+return Problem.Malformed("w", "w is how many disks must have a write; of a read it is r");
+}
+
+if (replicas?.Resolve is not null)
+{
+return Problem.Malformed(HeaderNames.Resolve, "Raft-Resolve goes with a write, which replaces what its context shows");
+}
+
+return null;
+    }
+
+    /// <summary>Reads the options of a write.</summary>
+    /// <returns>The validation error; null if they are valid.</returns>
+    public static Problem? OfWrite(RequestContext request, Table table, int? n, out RowOptions rowOptions)
+    {
+        var options = request.Options;
+var replicas = request.Options.Copies;
+        var isStrict = replicas?.W is null && options.SpecifiesDurability;
+        rowOptions = new RowOptions(
+            W: !isStrict ? replicas?.W : options.Durability == Durability.All
+                ? RowOptions.All
+                : AtLeastMajority(request, table, table.Definition.Leaderless!.W),
+            Sloppy: replicas?.Sloppy ?? (isStrict ? false : null),
+            N: n);
+        if (options.Condition is { } header)
+{
+return ConditionNotSupported(header);
+}
+
+if (!options.Fences.IsEmpty)
+{
+return Problem.Malformed(
+                HeaderNames.Fence, "Raft-Fence applies only to tables with a leader: without one, no node can check whether a lock is still held; nothing was done");
+}
+
+if (options.Durability == Durability.Leader)
+{
+return Problem.Malformed(
+                HeaderNames.Durability, "this table has no leader: w=1 responds when one disk has the write; nothing was done");
+}
+
+if (replicas?.R is not null)
+{
+return Problem.Malformed("r", "r is how many replicas must respond to a read; of a write it is w");
+}
+
+return null;
+    }
+
+    /// <summary>
+    /// Returns a majority, or null (the table's default) if that default is already at least a majority.
+    /// </summary>
+    private static int? AtLeastMajority(RequestContext request, Table table, int? tableDefault)
+    {
+        var node = request.Node.Leaderless!;
+        var replicas = Partitions.ArePlaced(table) ? node.Placement.MaxReplicasOf(table) : node.Replicas;
+        return tableDefault != RowOptions.All && tableDefault <= replicas / 2 ? RowOptions.Majority : null;
+    }
+
+    private static Problem ConditionNotSupported(string header) => Problem.Malformed(
+        header,
+        $"{header} can't hold in a table without a leader, where two writes may happen at once: use a table with a leader for it, "
+        + "or \"conflicts\":\"record\" and Raft-Resolve; nothing was done");
+}

@@ -1,0 +1,116 @@
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Replication.Leaderless;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// Scans a key range of a table without a leader. The code that writes the response alternates between
+/// <see cref="FetchAsync"/>, which reads a page from the replicas, and <see cref="ConsumePage"/>, which consumes it.
+/// </summary>
+internal sealed class ReplicaScan(
+    RequestContext request, Table table, RangeQuery query, RowOptions options, RowFilter? filter)
+{
+    /// <summary>After skipping this many deleted and expired rows, the response ends before its limit.</summary>
+    private const long MaxSkipped = 10_000;
+
+    private readonly RowShape _shape = new(table.Definition);
+    private RowPage? _page;
+    private byte[]? _last;
+    private long _skipped;
+
+    /// <summary>How many rows were consumed so far.</summary>
+    public long Count { get; private set; }
+
+    /// <summary>The token with which the client requests the following rows; null if there are none.</summary>
+    public string? Next { get; private set; }
+
+    /// <summary>Whether the response format can carry <see cref="Next"/>.</summary>
+    public bool CanResume { get; set; }
+
+    /// <summary>Fetches the first page, and responds with the scan.</summary>
+    public static async ValueTask RunAsync(RequestContext request, Table table, RangeQuery query, RowOptions options)
+    {
+        RowFilter? filter = null;
+        var problem = RequestAccess.CheckRead(request, table.Name, query.Range)
+            ?? (query.Revision is null ? null : ReplicaRejections.NoHistory())
+            ?? (request.Options.Condition is { } header
+                ? Problem.Malformed(header, $"{header} is about one row; a range has no entity tag")
+                : null)
+            ?? Bind(query, table, out filter);
+        var scan = new ReplicaScan(request, table, query, options, filter);
+        problem ??= await scan.FetchAsync();
+        await (problem is not null ? request.RejectAsync(problem) : request.RespondAsync(new Result.CopyRange(table, query, scan)));
+    }
+
+    /// <summary>Reads the next page from the replicas.</summary>
+    /// <returns>The error; null on success.</returns>
+    public async ValueTask<Problem?> FetchAsync()
+    {
+        using var deadline = request.StartDeadline();
+        (_page, var rejection) = await request.Node.Leaderless!.Pages.ReadAsync(
+            table, _page?.Rest ?? query.Rest, query.Descending, options, deadline.Token);
+        return rejection is null ? null : ReplicaRejections.Of(rejection);
+    }
+
+    /// <summary>Counts the page's rows that match the filter, and writes them if there is an output.</summary>
+    /// <returns>Whether another page must be fetched.</returns>
+    public bool ConsumePage(RangeWriter? output, long revision)
+    {
+        // No memory budget covers the page, so it must not be retained while the client reads.
+        var rows = _page!.Rows;
+        _page = _page with { Rows = [] };
+        foreach (var (key, row) in rows)
+        {
+            if (filter is not null && !filter.Accepts(_shape.Apply(row.Value)))
+            {
+                continue;
+            }
+
+            if (Count == query.Limit)
+            {
+                Next = new PageToken(revision, query.Hash, _last).ToString();
+                return false;
+            }
+
+            var shown = new Row(key, row.Value, SystemTables.ContentType, row.Revision, row.Created, row.Version);
+            if (output?.Write(shown, row.TtlMs, row.Conflicts) == false)
+            {
+                var remaining = query.Descending
+                    ? query.Rest with { End = (byte[])[.. key, 0] }
+                    : query.Rest with { Start = key };
+                _page = _page with { Rest = remaining };
+                return true;
+            }
+
+            Count++;
+            _last = key;
+        }
+
+        _skipped += _page.Skipped;
+        if (_page.Rest is { } rest && _skipped >= MaxSkipped && CanResume && query.Limit is not null)
+        {
+            // The next request starts right after the last key that was scanned.
+            Next = new PageToken(revision, query.Hash, query.Descending ? rest.End : rest.Start[..^1]).ToString();
+            return false;
+        }
+
+        return _page.Rest is not null;
+    }
+
+    private static Problem? Bind(RangeQuery query, Table table, out RowFilter? filter)
+    {
+        filter = null;
+        if (query.Filters.IsEmpty)
+{
+return null;
+}
+
+if (RowFilter.Bind(query.Filters, table.Definition, out filter) is { } fault)
+{
+return Problem.Malformed("where", $"where: {fault.Path} {fault.Detail}");
+}
+
+return null;
+    }
+}

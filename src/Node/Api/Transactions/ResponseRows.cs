@@ -1,0 +1,61 @@
+using System.Buffers;
+using System.Text.Json;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// The response of a transaction, with gaps for the rows that it read. Escapes and defaults can make those rows many
+/// times as long as they are stored, so each is converted to JSON only when it is about to be sent. It is not
+/// thread-safe.
+/// </summary>
+internal sealed class ResponseRows
+{
+    private readonly List<Gap> _gaps = [];
+    private int _next;
+    private int _frameAt;
+
+    /// <summary>The response without its rows.</summary>
+    public byte[] Frame { get; set; } = [];
+
+    /// <summary>Whether the response has no rows.</summary>
+    public bool IsEmpty => _gaps.Count == 0;
+
+    /// <summary>Leaves a gap for a row as the next value.</summary>
+    public void Add(Utf8JsonWriter json, Row row, RowForm form, bool keysOnly)
+    {
+        // A single digit is the placeholder.
+        json.WriteNumberValue(0);
+        _gaps.Add(new Gap((int)json.BytesCommitted + json.BytesPending - 1, row, form, keysOnly));
+    }
+
+    /// <summary>
+    /// Writes the next slice, which ends after the row that brings it to <paramref name="max"/> bytes.
+    /// </summary>
+    /// <returns>Whether it was the last.</returns>
+    public bool WriteSlice(IBufferWriter<byte> output, long max)
+    {
+        using var json = new Utf8JsonWriter(output, JsonText.Options);
+        for (var written = 0L; _next < _gaps.Count; _next++)
+        {
+            if (written >= max)
+            {
+                return false;
+            }
+
+            var (at, row, form, keysOnly) = _gaps[_next];
+            output.Write(Frame.AsSpan(_frameAt..at));
+            ItemWriter.Write(json, row, form, keysOnly);
+            json.Flush();
+            written = written + json.BytesCommitted;
+_frameAt = at + 1;
+            json.Reset();
+        }
+
+        output.Write(Frame.AsSpan(_frameAt));
+        return true;
+    }
+
+    private readonly record struct Gap(int At, Row Row, RowForm Form, bool KeysOnly);
+}

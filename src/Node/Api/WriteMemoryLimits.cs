@@ -1,0 +1,188 @@
+using System.Text;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Leases;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Locks;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// Rejects writes that would need more memory than a node has: very large removals, very long keys, and too many leases
+/// or guards. The store keeps the values of a large entry in files, but the keys of one revision must fit into memory,
+/// and an entry that does not fit would crash every node.
+/// </summary>
+#pragma warning disable CA1001 // The semaphore has no handle.
+internal sealed class WriteMemoryLimits
+#pragma warning restore CA1001
+{
+    // A removal is large when it needs more than the budget divided by this number. So a full batch of small ones fits.
+    private const int SmallRemovals = BatchWrite.MaximumItems;
+
+    // The memory that the leader needs to track one lease.
+    private const int BytesPerLease = 128;
+
+    private readonly SemaphoreSlim _largeRemovalLock = new(1);
+    private readonly LeaseMemory _leases = new();
+
+    /// <summary>The memory budget for the keys of one revision.</summary>
+    public long MaxKeyBytes { get; set; } = LargeLeases.DefaultBudget;
+
+    /// <summary>The limit on memory for very long keys.</summary>
+    public LongKeyLimit LongKeys { get; } = new();
+
+    /// <summary>The memory budget for the guards of all locks.</summary>
+    public long MaxGuardBytes { get; set; } = MemoryPlan.OfProcess.Guards;
+
+    /// <summary>How many leases fit into the memory that a leader has for them.</summary>
+    public long MaxLeases { get; set; } = MemoryPlan.OfProcess.Leases / BytesPerLease;
+
+    /// <summary>
+    /// Rejects a new lease while the existing ones fill their budget. A lease does not name its token, so the last
+    /// quarter is reserved for tokens without limits.
+    /// </summary>
+    /// <param name="request">The request.</param>
+    /// <param name="lockName">
+    /// The lock that the lease is for, if any. An existing lock can still be renewed and acquired.
+    /// </param>
+    /// <returns>Null if the request is accepted.</returns>
+    public Problem? RejectLease(RequestContext request, string? lockName = null)
+    {
+        var max = request.Caller is { IsLimited: true } ? MaxLeases - (MaxLeases / 4) : MaxLeases;
+        using var rows = request.Node.Store.Read();
+        if (rows.SizeOf(SystemTables.Leases).Rows < max
+            || (lockName is not null
+                && rows.Get(SystemTables.Locks, Encoding.UTF8.GetBytes(lockName), rows.Position.Revision) is not null))
+        {
+            return null;
+        }
+
+        return new Problem(
+            ProblemCode.TooLarge,
+            "the cluster has as many leases as its memory allows; nothing was done: "
+            + "end leases that are not needed, let rows with a ttl expire, or give the nodes more memory");
+    }
+
+    /// <summary>
+    /// Returns the transaction if a follower may forward it as it is; empty if the leader must check its memory needs.
+    /// </summary>
+    public ReadOnlyMemory<byte> TransactionIfForwardable(RequestContext request, ReadOnlyMemory<byte> transaction) =>
+        transaction.IsEmpty || Growth.MemoryOfKeys(transaction.Span).OfLongKeys > 0
+        || RejectTtl(request, transaction.Span) is not null
+            ? default
+            : transaction;
+
+    /// <summary>Rejects new guards while those of all locks fill the memory that every node has for them.</summary>
+    /// <returns>Null if the request is accepted.</returns>
+    public Problem? RejectGuards(IStateMachine store, Operation.AcquireLock acquire)
+    {
+        if (acquire.Guards.IsEmpty || store.MemoryOfGuards < MaxGuardBytes)
+        {
+            return null;
+        }
+
+        using var rows = store.Read();
+        var row = rows.Get(SystemTables.Locks, Encoding.UTF8.GetBytes(acquire.Name), rows.Position.Revision);
+        if (row is { } found && !acquire.Guards.Except(LockRow.Read(found.Value.Span).Guards).Any())
+        {
+            return null;
+        }
+
+        return new Problem(
+            ProblemCode.TooLarge,
+            $"the guards of all locks take more than {ByteSize.Format(MaxGuardBytes)} of memory; nothing was done: "
+            + "release locks with guard=drop, or give the nodes more memory",
+            "guard");
+    }
+
+    /// <summary>
+    /// Rejects a write that removes too many keys in one revision, now or at the end of a lease. It also rejects very
+    /// long keys and rows with a time to live when their budgets are full.
+    /// </summary>
+    /// <param name="request">The request.</param>
+    /// <param name="transaction">The transaction to propose, without its idempotency key and fences.</param>
+    /// <param name="mayRemove">Whether it may remove a range, or put rows on a lease.</param>
+    /// <returns>Null if the write is accepted.</returns>
+    public Problem? Reject(RequestContext request, ReadOnlySpan<byte> transaction, bool mayRemove)
+    {
+        var node = request.Node;
+        var keys = Growth.MemoryOfKeys(transaction, mayRemove ? node.Store : null, _leases, MaxKeyBytes);
+        return keys.ToRemove <= MaxKeyBytes
+            ? RejectTtl(request, transaction) ?? LongKeys.Reject(node, keys.OfLongKeys)
+            : new Problem(
+                ProblemCode.TooLarge,
+                $"the keys that would be removed in one revision need more than {ByteSize.Format(MaxKeyBytes)} of memory; "
+                + "nothing was done: delete a smaller range at a time, or put further rows on another lease");
+    }
+
+    /// <summary>
+    /// Combines <see cref="Reject"/> and <see cref="IsLarge"/> for a write that may remove many rows.
+    /// </summary>
+    public Examined ExamineRemoval(RequestContext request, Plan plan)
+    {
+        var full = Reject(request, plan.Transaction.Span, mayRemove: true);
+        return new Examined(plan, full, full is null && IsLarge(request.Node.Store, plan.Transaction.Span));
+    }
+
+    /// <summary>
+    /// Whether a write removes so many keys that it must not share a log entry with other large removals.
+    /// </summary>
+    public bool IsLarge(IStateMachine store, ReadOnlySpan<byte> transaction) =>
+        Growth.RemovesMoreThan(transaction, store, MaxKeyBytes / SmallRemovals);
+
+    /// <summary>Proposes large removals one at a time, because all keys of one entry are in memory together.</summary>
+    /// <param name="node">This node, which leads.</param>
+    /// <param name="transaction">The removal, without its idempotency key and fences.</param>
+    /// <param name="key">The idempotency key; null for none.</param>
+    /// <param name="options">Its fences and durability.</param>
+    /// <param name="cancellation">Cancels the wait.</param>
+    public async ValueTask<Proposal> ProposeLargeRemovalAsync(
+        NodeServices node, ReadOnlyMemory<byte> transaction, IdempotencyOptions? key, CallerOptions options,
+        CancellationToken cancellation)
+    {
+        try
+        {
+            await _largeRemovalLock.WaitAsync(cancellation);
+        }
+        catch (OperationCanceledException)
+        {
+            return new Proposal.Overloaded();
+        }
+
+        try
+        {
+            var steps = new LargeLeases(node.Consensus, node.Store, MaxKeyBytes) { Fences = options.Fences };
+            if (Growth.AsEndLeases(transaction.Span) is { Ids: [var lease] }
+                && await steps.TrimAsync(lease, term: 0, cancellation) is { } stopped)
+            {
+                return stopped;
+            }
+
+            var framed = Proposals.Frame(key, options, transaction);
+            return steps.Conclude(await node.Consensus.ProposeAsync(framed, options.Durability, cancellation));
+        }
+        finally
+        {
+            _largeRemovalLock.Release();
+        }
+    }
+
+    private Problem? RejectTtl(RequestContext request, ReadOnlySpan<byte> transaction)
+    {
+        // The cheap checks come first, because every write passes here.
+        if (Growth.IsPlain(transaction) || RejectLease(request) is not { } full)
+        {
+            return null;
+        }
+
+        // A client that keeps its row alive by rewriting it must still be able to. The rewrite ends the row's old lease
+        // only if no other rows are on it, so it has a higher limit of its own.
+        using var rows = request.Node.Store.Read();
+        var mayRenew = rows.SizeOf(SystemTables.Leases).Rows <= MaxLeases + (MaxLeases / 4);
+        return Growth.PutsWithTtl(transaction).All(put => mayRenew && HasLease(put)) ? null : full;
+
+        bool HasLease(Operation.Put put) =>
+            !put.KeyIsRevision && rows.Get(put.Table, put.Key.Span, rows.Position.Revision) is { Lease: > 0 };
+    }
+}

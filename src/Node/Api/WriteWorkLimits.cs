@@ -1,0 +1,122 @@
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// Estimates the processor time that applying a write will take, and rejects writes that need too much. All nodes apply
+/// entries one after the other, so a slow transaction stalls every write of the cluster. Work is measured in the bytes
+/// that could be committed in the same time.
+/// </summary>
+internal static class WriteWorkLimits
+{
+    /// <summary>Scanning a row takes about as long as committing this many bytes.</summary>
+    private const int BytesPerRow = 16;
+
+    /// <summary>Reading this many bytes takes about as long as committing one.</summary>
+    private const int ReadBytesPerByte = 16;
+
+    private static readonly Problem _tooMuch = new(
+        ProblemCode.TooLarge,
+        "the comparisons, ranges and repeated changes of this write would go through more than 1,000,000 rows "
+        + "together, where a long row counts as several and rows that were just deleted count too; nothing was done: "
+        + "use fewer or smaller ranges, or several requests");
+
+    /// <summary>The error for a write whose check was not scheduled in time.</summary>
+    public static Problem Busy { get; } = new(
+        ProblemCode.Overloaded, "this node could not check the write in time, among other long reads; nothing was done")
+    {
+        Retryable = true,
+    };
+
+    /// <summary>
+    /// Measures the transactions of a request, sharing time with other long reads, and records the result in
+    /// <see cref="RequestContext.Work"/>.
+    /// </summary>
+    /// <returns>Why they must not be proposed; null when they may.</returns>
+    public static async ValueTask<Problem?> CheckAsync(
+        RequestContext request, IReadOnlyList<Transaction> transactions, Deadline deadline)
+    {
+        if (!TransactionWork.MayTakeLong(transactions))
+        {
+            return null;
+        }
+
+        using var rows = request.Node.Store.Read();
+        var work = new TransactionWork(rows);
+        var pace = request.BeginRead(checksWrite: true);
+        if (transactions.Any(TransactionWork.ScansRanges))
+        {
+            // Even the first step of a scan can pass any number of tombstones.
+            await pace.YieldAsync(request.Aborted);
+        }
+
+        Problem? problem = null;
+        foreach (var _ in transactions.SelectMany(work.Add).Prepend(true))
+        {
+            if (work.Limited > TransactionWork.Maximum || deadline.IsExpired)
+            {
+                problem = deadline.IsExpired ? Busy : _tooMuch;
+                break;
+            }
+
+            if (pace.IsLate)
+            {
+                await pace.YieldAsync(request.Aborted);
+            }
+        }
+
+        await pace.EndAsync();
+        request.Work = (work.Total * BytesPerRow) + work.RewrittenBytes + (work.ReadBytes / ReadBytesPerByte);
+        return problem;
+    }
+
+    /// <summary>
+    /// Examines a write that may remove many rows, scheduled among the long reads. Applying it will scan the same keys
+    /// again, so they are recorded as the request's work.
+    /// </summary>
+    public static async ValueTask<Examined> ExamineRemovalAsync(
+        RequestContext request, Func<Examined> examine, Deadline deadline)
+    {
+        var pace = request.BeginRead(checksWrite: true);
+        await pace.YieldAsync(CancellationToken.None);
+        var before = ScannedKeys.All;
+        var examined = deadline.IsExpired ? new Examined(default, Busy, IsLarge: false) : examine();
+        request.Work = Math.Max(request.Work, (ScannedKeys.All - before) * BytesPerRow);
+        await pace.EndAsync();
+        return examined;
+    }
+
+    /// <summary>Checks parsed transactions. One that can't be bound is skipped here and rejected later.</summary>
+    public static ValueTask<Problem?> CheckInputsAsync(
+        RequestContext request, IReadOnlyList<TransactionInput> inputs, Deadline deadline)
+    {
+        if (inputs.All(static input => IsPlain(input) && !input.Then.Any(static one => one.Parsed is Operation.Get)))
+        {
+            return default;
+        }
+
+        var transactions = new List<Transaction>();
+        using (var rows = request.Node.Store.Read())
+        {
+            foreach (var input in inputs)
+            {
+                if (IsPlain(input))
+                {
+                    // Skip binding, which would hold the defaults of all rows in memory together.
+                    transactions.Add(Transaction.Of([.. input.Then.Select(static operation => operation.Parsed)]));
+                }
+                else if (TransactionWrite.Bind(request, input, rows, out var transaction) is null)
+                {
+                    transactions.Add(transaction);
+                }
+            }
+        }
+
+        return CheckAsync(request, transactions, deadline);
+    }
+
+    private static bool IsPlain(TransactionInput input) =>
+        input.If.IsEmpty && input.Else.IsEmpty
+        && input.Then.All(static operation => operation.Parsed is Operation.Put or Operation.Delete or Operation.Get);
+}

@@ -1,0 +1,24 @@
+namespace RaftCluster.Node.Core.Backups;
+
+/// <summary>How a backup reads the rows of tables without a leader.</summary>
+/// <param name="IsLocal">Whether fewer replicas than a majority are enough.</param>
+/// <param name="AsFile">Whether to write them as a file, because the reader knows only format 2.</param>
+internal readonly record struct CopyBackupOptions(bool IsLocal = false, bool AsFile = false);
+
+/// <summary>The part of a backup that has the rows of tables without a leader.</summary>
+/// <param name="rows">The rows.</param>
+/// <param name="file">The same rows in a file, for format 2; null to stream them.</param>
+internal sealed class BackupReplicas(IReplicaRows rows, CopiesFile? file) : IDisposable
+{
+    /// <summary>Returns the header with this part added.</summary>
+    public BackupHeader AddTo(BackupHeader header) => file is null
+        ? header with { Leaderless = rows.Tables }
+        : header with { Files = header.Files.IsDefault ? [file.File] : header.Files.Add(file.File) };
+
+    /// <summary>Writes the part.</summary>
+    public ValueTask WriteAsync(BackupWriter writer, CancellationToken token) =>
+        file is null ? writer.CopiesAsync(rows, token) : writer.WriteFileAsync(file.File, file.Path, token);
+
+    /// <inheritdoc/>
+    public void Dispose() => file?.Dispose();
+}

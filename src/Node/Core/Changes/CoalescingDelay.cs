@@ -1,0 +1,45 @@
+namespace RaftCluster.Node.Core.Changes;
+
+/// <summary>
+/// Computes how long the <see cref="ChangeHub"/> pauses between passes, so that changes accumulate. Reading changes and
+/// waking their readers costs about the same for one change as for hundreds, so a busier node with more readers uses
+/// larger batches. An occasional change is delivered at once, however many readers there are.
+/// </summary>
+internal sealed class CoalescingDelay
+{
+    /// <summary>
+    /// The pause as a multiple of a pass's duration: readers get a tenth of the time, and writers the rest.
+    /// </summary>
+    private const int PauseFactor = 9;
+
+    /// <summary>A shorter pause costs more than it saves.</summary>
+    private static readonly TimeSpan _minPause = TimeSpan.FromMilliseconds(1);
+
+    /// <summary>
+    /// The maximum idle time that is credited to later passes, so that a burst on an otherwise idle node is not
+    /// delayed.
+    /// </summary>
+    private static readonly TimeSpan _maxCredit = TimeSpan.FromMilliseconds(100);
+
+    private TimeSpan _tookBefore;
+    private TimeSpan _owed;
+
+    /// <summary>The maximum delay of a change.</summary>
+    public static TimeSpan MaxPause { get; } = TimeSpan.FromMilliseconds(200);
+
+    /// <summary>
+    /// The next pause, from the shorter of the last two passes. A single long pass only means that the thread lost its
+    /// processor.
+    /// </summary>
+    /// <param name="took">How long the pass took to read the changes and wake their readers.</param>
+    /// <param name="idle">
+    /// The time between the previous pass and this one. Waiting for a change counts as a pause.
+    /// </param>
+    public TimeSpan Next(TimeSpan took, TimeSpan idle)
+    {
+        var shorter = took < _tookBefore ? took : _tookBefore;
+_tookBefore = took;
+        _owed = TimeSpan.FromTicks(Math.Clamp((_owed - idle + (shorter * PauseFactor)).Ticks, -_maxCredit.Ticks, MaxPause.Ticks));
+        return _owed < _minPause ? TimeSpan.Zero : _owed;
+    }
+}

@@ -1,0 +1,46 @@
+namespace RaftCluster.Node.Core.Consistency;
+
+/// <summary>
+/// Requests a read index when no read has done so lately, so that an idle node knows how fresh it is and can usually
+/// serve a bounded read at once.
+/// </summary>
+public sealed class FreshnessRefresher : IAsyncDisposable
+{
+    /// <summary>How old the newest read index may become before a new one is requested.</summary>
+    public static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
+
+    private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(1);
+
+    private readonly CancellationTokenSource _stop = new();
+    private readonly Task _run;
+
+    /// <summary>Starts the background task.</summary>
+    public FreshnessRefresher(ReadGate gate, Freshness freshness, TimeProvider time) =>
+        _run = BackgroundTasks.RunAsync(
+            "freshness", OnFailure.Restart, stop => RunAsync(gate, freshness, time, stop), _stop.Token);
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        await _stop.CancelAsync();
+        await _run;
+        _stop.Dispose();
+    }
+
+    private static async Task RunAsync(ReadGate gate, Freshness freshness, TimeProvider time, CancellationToken stop)
+    {
+        using var timer = new PeriodicTimer(Interval, time);
+        while (await timer.WaitForNextTickAsync(stop))
+        {
+            if (freshness.Staleness is { } staleness && staleness < Interval)
+            {
+                continue;
+            }
+
+            using var limit = new CancellationTokenSource(_timeLimit, time);
+            using var expiry = CancellationTokenSource.CreateLinkedTokenSource(stop, limit.Token);
+            // A failure needs no handling: the staleness grows, and readers see that.
+            await gate.ConfirmAsync(expiry.Token);
+        }
+    }
+}

@@ -1,0 +1,77 @@
+using RaftCluster.StateMachine.Sites;
+
+namespace RaftCluster.Node.Core.Leases;
+
+public sealed partial class LeaseService
+{
+    /// <summary>How long a new leader waits for the keep-alive of a shared row that is due.</summary>
+    private static readonly TimeSpan _grace = TimeSpan.FromSeconds(30);
+
+    /// <summary>Waits until a restored site has its new id, since the end of a merged row is a write of it.</summary>
+    internal Func<CancellationToken, Task> WaitForSiteId { get; set; } = static _ => Task.CompletedTask;
+
+    /// <summary>Whether this leader has received a keep-alive for a lease that is still alive.</summary>
+    internal bool IsKeptAlive(long id)
+    {
+        lock (_gate)
+        {
+            return _tenure?.Book.IsKeptAlive(id, Now) == true;
+        }
+    }
+
+    /// <summary>Recomputes the expiry times of shared rows, after the cluster's time has moved forward.</summary>
+    internal void RecountDeadlines() => Volatile.Read(ref _tenure)?.Recounts.Writer.TryWrite(true);
+
+    /// <inheritdoc/>
+    public void Renewed(long id, long created, long ttlMs, long leftMs)
+    {
+        lock (_gate)
+        {
+            var ttl = TimeSpan.FromMilliseconds(ttlMs);
+            if (leftMs == ExpiryLeases.Unlimited)
+            {
+                _tenure?.Book.Add(id, created, ttl, Now);
+                _tenure?.Book.Pin(id, created);
+            }
+            else
+            {
+                _tenure?.Book.Renew(id, created, ttl, Now + TimeSpan.FromMilliseconds(leftMs));
+            }
+
+            Arm();
+        }
+    }
+
+    private async Task RecountOnRequestAsync(Tenure tenure)
+    {
+        while (true)
+        {
+            _ = await tenure.Recounts.Reader.ReadAsync(tenure.Cancellation).ConfigureAwait(false);
+            await ApplyDeadlinesAsync(tenure).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>
+    /// Makes the leases of shared rows expire at their deadlines, instead of after a full TTL. Finding them reads the
+    /// versions of each row, so no request waits for that.
+    /// </summary>
+    private async Task ApplyDeadlinesAsync(Tenure tenure)
+    {
+        // The log must be applied first: it has the former leader's last keep-alives, and after a crash maybe all rows.
+        if (await WaitForReadIndexAsync(tenure.Cancellation).ConfigureAwait(false) != tenure)
+        {
+            return;
+        }
+
+        using var view = _store.Read();
+        foreach (var (id, created, deadline) in ExpiryLeases.Replicated(view).TakeWhile(_ => !tenure.HasEnded))
+        {
+            var left = TimeSpan.FromMicroseconds(deadline) - (_consensus.Clock.GetUtcNow() - DateTimeOffset.UnixEpoch);
+            lock (_gate)
+            {
+                tenure.Book.Shorten(id, created, Now + (left > _grace ? left : _grace));
+                Arm();
+            }
+        }
+    }
+}

@@ -1,0 +1,157 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Leases;
+
+namespace RaftCluster.Node.Core.Leases;
+
+/// <content>Proposes the end of leases whose time is over.</content>
+public sealed partial class LeaseService
+{
+    private async Task EndDueAsync(Tenure tenure)
+    {
+        while (true)
+        {
+            await tenure.WaitForDueAsync().ConfigureAwait(false);
+            while (TakeDue(tenure) is { Count: > 0 } due)
+            {
+                foreach (var together in due.Count == 1 ? [due] : Divide(due))
+                {
+                    await EndAsync(tenure, together).ConfigureAwait(false);
+                }
+            }
+        }
+    }
+
+    /// <summary>
+    /// Ends the leases whose removal needs more disk space for history than there is, step by step as space is
+    /// reclaimed. No other lease waits for them.
+    /// </summary>
+    private async Task EndPostponedAsync(Tenure tenure)
+    {
+        await foreach (var lease in tenure.Postponed.Reader.ReadAllAsync(tenure.Cancellation).ConfigureAwait(false))
+        {
+            var steps = new LargeLeases(_consensus, _store, Budget);
+            for (var maxCost = long.MaxValue; IsEnding(tenure, lease);)
+            {
+                var response = await TryEndAsync(tenure, [lease], steps, maxCost).ConfigureAwait(false);
+                if (response is Proposal.NoRoom { MaxCost: { } allowedCost } && allowedCost / 2 < maxCost)
+                {
+                    // Use half of it, because each step leaves less space.
+                    maxCost = allowedCost / 2;
+                }
+                else if (response is not Proposal.Done)
+                {
+                    maxCost = long.MaxValue;
+                    await Task.Delay(Pause, _time, tenure.Cancellation).ConfigureAwait(false);
+                }
+            }
+        }
+    }
+
+    private bool IsEnding(Tenure tenure, DueLease lease)
+    {
+        lock (_gate)
+        {
+            return !tenure.HasEnded && tenure.Book.IsEnding(lease);
+        }
+    }
+
+    private List<DueLease> TakeDue(Tenure tenure)
+    {
+        lock (_gate)
+        {
+            var due = tenure.HasEnded ? [] : tenure.Book.TakeDue(Now, MaxLeasesPerEntry);
+            Arm();
+            return due;
+        }
+    }
+
+    /// <summary>
+    /// Splits leases into groups of at most <see cref="LeaseRecord.MaximumRows"/> rows. A single lease may exceed that.
+    /// </summary>
+    /// <remarks>Rows count by the memory that their removal takes, so a long key counts as several.</remarks>
+    private List<List<DueLease>> Divide(List<DueLease> leases)
+    {
+        var groups = new List<List<DueLease>>();
+var memory = 0L;
+        using var view = _store.Read();
+        foreach (var lease in leases)
+        {
+            var leaseMemory = view.RowsOfLease(lease.Id).Take(LeaseRecord.MaximumRows)
+                .Sum(static row => RemovalMemory.OfLeasedRow(row.Key.Length));
+            if (groups.Count == 0 || memory + leaseMemory > LargeLeases.Step)
+            {
+                groups.Add([]);
+                memory = 0;
+            }
+
+            groups[^1].Add(lease);
+            memory += leaseMemory;
+        }
+
+        return groups;
+    }
+
+    /// <summary>Proposes the end of leases, and retries until the outcome is known.</summary>
+    private async Task EndAsync(Tenure tenure, List<DueLease> leases)
+    {
+        var steps = new LargeLeases(_consensus, _store, Budget);
+        while (leases.Count > 0)
+        {
+            switch (await TryEndAsync(tenure, leases, steps, maxCost: long.MaxValue).ConfigureAwait(false))
+            {
+                case Proposal.Done:
+                    return;
+                case Proposal.NoRoom when leases is [var alone]:
+                    _ = tenure.Postponed.Writer.TryWrite(alone);
+                    return;
+                case Proposal.NoRoom:
+                    await EndAsync(tenure, leases[..(leases.Count / 2)]).ConfigureAwait(false);
+                    leases = leases[(leases.Count / 2)..];
+                    break;
+                case Proposal.NotLeader or Proposal.Overloaded or Proposal.TooNew:
+                    // The end is certainly in no log, so a keep-alive still counts until the next attempt.
+                    lock (_gate)
+                    {
+                        tenure.Book.PutBack(leases, Now + Pause);
+                        Arm();
+                    }
+
+                    return;
+                default:
+                    await Task.Delay(Pause, _time, tenure.Cancellation).ConfigureAwait(false);
+                    lock (_gate)
+                    {
+                        leases.RemoveAll(lease => !tenure.Book.IsEnding(lease));
+                    }
+
+                    break;
+            }
+        }
+    }
+
+    /// <param name="tenure">This term's state.</param>
+    /// <param name="leases">The leases.</param>
+    /// <param name="steps">Removes the rows of a single lease that is too large.</param>
+    /// <param name="maxCost">The <see cref="EntryCost"/> above which a lease is too large.</param>
+    private async Task<Proposal> TryEndAsync(Tenure tenure, List<DueLease> leases, LargeLeases steps, long maxCost)
+    {
+        using var limit = new CancellationTokenSource(ProposalTimeout, _time);
+        using var expiry = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, tenure.Cancellation);
+        var end = EntryCodec.EncodeTransaction(Transaction.Of(DueLease.End(leases, tenure.Term)));
+        var stopped = leases is [var alone]
+            ? await steps.TrimAsync(alone.Id, tenure.Term, expiry.Token, maxCost).ConfigureAwait(false)
+            : null;
+        var response = stopped
+            ?? await _consensus.ProposeAsync(end, Durability.Quorum, expiry.Token).ConfigureAwait(false);
+        if (response is Proposal.Done)
+        {
+            lock (_gate)
+            {
+                leases.ForEach(lease => tenure.Ended(lease.Id, lease.Created));
+            }
+        }
+
+        return response is Proposal.NoRoom ? response : steps.Conclude(response);
+    }
+}

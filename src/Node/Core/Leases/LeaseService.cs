@@ -1,0 +1,338 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Leases;
+using RaftCluster.StateMachine.Sites;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Core.Leases;
+
+/// <summary>
+/// Tracks the expiry of leases on the leader, and proposes the end of expired ones, so that all nodes end them at the
+/// same revision. Keep-alives are not written to the log; instead a new leader gives every lease its full TTL before it
+/// ends any. One timer serves all leases.
+/// </summary>
+public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
+{
+    /// <summary>
+    /// The maximum number of leases that one log entry ends. All that it deletes becomes one revision, so the rows are
+    /// bounded too.
+    /// </summary>
+    internal const int MaxLeasesPerEntry = 512;
+
+    /// <summary>How long a proposal may take before it is made again.</summary>
+    internal static readonly TimeSpan ProposalTimeout = TimeSpan.FromSeconds(5);
+
+    /// <summary>The pause after a proposal that failed, or may have.</summary>
+    internal static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
+
+    // A timer allows at most 49 days, and a lease may last 285 years. Checking too early does no harm.
+    private static readonly TimeSpan _maxWait = TimeSpan.FromDays(1);
+
+    private readonly IConsensus _consensus;
+    private readonly IStateMachine _store;
+    private readonly TimeProvider _time;
+    private readonly Action<StorageException> _fail;
+    private readonly long _origin;
+    private readonly ITimer _timer;
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Lock _gate = new();
+    private Tenure? _tenure;
+    private Task _running = Task.CompletedTask;
+
+    /// <summary>Creates the service, which does nothing before <see cref="Start"/>.</summary>
+    /// <param name="consensus">The node's consensus.</param>
+    /// <param name="store">The rows; the caller sets this service as their listener.</param>
+    /// <param name="time">The clock. Leases use its monotonic timestamps; only shared rows use the time of day.</param>
+    /// <param name="fail">Ends the process when the rows can't be read; <see cref="IConsensus.Fail"/> when null.</param>
+    public LeaseService(IConsensus consensus, IStateMachine store, TimeProvider time, Action<StorageException>? fail = null)
+    {
+        _consensus = consensus;
+_store = store;
+_time = time;
+_fail = fail ?? consensus.Fail;
+        _origin = time.GetTimestamp();
+        _timer = time.CreateTimer(_ => OnTimer(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+    }
+
+    /// <summary>The Raft term whose leases it has loaded and tracks; 0 for none.</summary>
+    internal long LoadedTerm
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _tenure is { Loaded.IsCompleted: true } tenure ? tenure.Term : 0;
+            }
+        }
+    }
+
+    /// <summary>The memory for the keys of one revision. A lease that needs more ends in steps.</summary>
+    internal long Budget { get; set; } = LargeLeases.DefaultBudget;
+
+    private TimeSpan Now => _time.GetElapsedTime(_origin);
+
+    /// <summary>Starts to track leases whenever this node leads.</summary>
+    public void Start() => _running = WhileLeading.RunAsync("leases", _consensus, LeadAsync, _fail, _stopping.Token);
+
+    /// <summary>
+    /// Gives a lease its full TTL from this call on. The leadership is confirmed by a round that starts after the call,
+    /// so no later leader can have started counting before it.
+    /// </summary>
+    /// <param name="id">The lease.</param>
+    /// <param name="cancellation">Cancelled when the caller waits no longer.</param>
+    public async ValueTask<LeaseAnswer> KeepAliveAsync(long id, CancellationToken cancellation)
+    {
+        var from = Now;
+        if (await WaitForReadIndexAsync(cancellation).ConfigureAwait(false) is not { } tenure)
+        {
+            return new LeaseAnswer.NotLeader();
+        }
+
+        lock (_gate)
+        {
+            if (!Leads(tenure))
+            {
+                return new LeaseAnswer.NotLeader();
+            }
+
+            return tenure.Book.KeepAlive(id, from) ? Describe(tenure, id) : Missing(tenure, id);
+        }
+    }
+
+    /// <summary>
+    /// Returns a lease's remaining time, confirmed in the same way as by <see cref="KeepAliveAsync"/>.
+    /// </summary>
+    public async ValueTask<LeaseAnswer> GetAsync(long id, CancellationToken cancellation)
+    {
+        if (await WaitForReadIndexAsync(cancellation).ConfigureAwait(false) is not { } tenure)
+        {
+            return new LeaseAnswer.NotLeader();
+        }
+
+        lock (_gate)
+        {
+            return Leads(tenure) ? Describe(tenure, id) : new LeaseAnswer.NotLeader();
+        }
+    }
+
+    /// <summary>
+    /// Keeps a lease alive, as long as this node leads, until the result is disposed. It has its full TTL from then on.
+    /// </summary>
+    /// <returns>Null when this node does not lead, or the lease is gone or being ended.</returns>
+    public async ValueTask<IDisposable?> HoldAsync(long id, CancellationToken cancellation)
+    {
+        if (await LoadedAsync(cancellation).ConfigureAwait(false) is not { } tenure)
+        {
+            return null;
+        }
+
+        lock (_gate)
+        {
+            return tenure.Book.Hold(id) ? new LeaseHold(this, tenure, id) : null;
+        }
+    }
+
+    /// <summary>Whether this node leads and has loaded the leases. A new leader first waits until it has.</summary>
+    public async ValueTask<bool> LeadsAsync(CancellationToken cancellation) =>
+        await LoadedAsync(cancellation).ConfigureAwait(false) is not null;
+
+    /// <summary>Completes when a lease has ended or this node's leadership has; at once when it is not there or this node does not lead.</summary>
+    public Task WhenEnded(long id)
+    {
+        lock (_gate)
+        {
+            return _tenure?.WhenEnded(id) ?? Task.CompletedTask;
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Granted(long id, long created, long ttlMs)
+    {
+        lock (_gate)
+        {
+            _tenure?.Book.Add(id, created, TimeSpan.FromMilliseconds(ttlMs), Now);
+            Arm();
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Ended(long id, long created)
+    {
+        lock (_gate)
+        {
+            _tenure?.Ended(id, created);
+        }
+    }
+
+    /// <inheritdoc/>
+    /// <remarks>
+    /// The rows were replaced by a leader's snapshot, so this node does not lead, even if it has not noticed yet.
+    /// </remarks>
+    public void Reset() => SetTenure(null);
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync().ConfigureAwait(false);
+        await _running.ConfigureAwait(false);
+        await _timer.DisposeAsync().ConfigureAwait(false);
+        _stopping.Dispose();
+    }
+
+    private async Task LeadAsync(long term, CancellationToken leadershipEnded)
+    {
+        var tenure = new Tenure(term);
+        SetTenure(tenure);
+        using var ending = leadershipEnded.Register(() => SetTenure(null));
+        try
+        {
+            await Task.Run(() => ServeAsync(tenure), CancellationToken.None).ConfigureAwait(false);
+        }
+        finally
+        {
+            // After a failure this ends the tenure's other loops, and the restart gives each lease its full TTL.
+            SetTenure(null);
+        }
+    }
+
+    private async Task ServeAsync(Tenure tenure)
+    {
+        try
+        {
+            Load(tenure);
+            await ApplyDeadlinesAsync(tenure).ConfigureAwait(false);
+            await WaitForSiteId(tenure.Cancellation).ConfigureAwait(false);
+            await await Task.WhenAny(EndDueAsync(tenure), EndPostponedAsync(tenure), RecountOnRequestAsync(tenure))
+                .ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (tenure.HasEnded)
+        {
+            // The next leader gives each lease its full TTL.
+        }
+    }
+
+    private void Load(Tenure tenure)
+    {
+        List<(long, long, TimeSpan)> leases;
+        List<(long Id, long Created, Expiry Expiry)> proxies;
+        using (var view = _store.Read())
+        {
+            leases = LeaseRecord.AllTtls(view);
+            proxies = [.. ExpiryLeases.Proxies(view)];
+        }
+
+        lock (_gate)
+        {
+            tenure.Load(leases, Now);
+            proxies.ForEach(proxy => tenure.Book.Pin(proxy.Id, proxy.Created));
+            Arm();
+        }
+    }
+
+    /// <summary>
+    /// Confirms this node's leadership with a round that starts after this call, and waits until the read index is
+    /// applied.
+    /// </summary>
+    private async ValueTask<Tenure?> WaitForReadIndexAsync(CancellationToken cancellation)
+    {
+        if (await LoadedAsync(cancellation).ConfigureAwait(false) is not { } tenure)
+        {
+            return null;
+        }
+
+        try
+        {
+            return await ReadBarrier.WaitAsync(_consensus, cancellation).ConfigureAwait(false) is null ? null : tenure;
+        }
+        catch (OperationCanceledException)
+        {
+            return null;
+        }
+    }
+
+    private async ValueTask<Tenure?> LoadedAsync(CancellationToken cancellation)
+    {
+        Tenure? tenure;
+        lock (_gate)
+        {
+            tenure = _tenure;
+        }
+
+        try
+        {
+            if (tenure is not null)
+            {
+                await tenure.Loaded.WaitAsync(cancellation).ConfigureAwait(false);
+            }
+
+            return tenure is { HasEnded: false } ? tenure : null;
+        }
+        catch (OperationCanceledException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>
+    /// Whether this node still leads in the tenure's term. The read index may have come from a later leader, but no
+    /// term is led twice.
+    /// </summary>
+    private bool Leads(Tenure tenure) => _tenure == tenure && _consensus.LedTerm == tenure.Term;
+
+    private LeaseAnswer Describe(Tenure tenure, long id) => tenure.Book.Find(id, Now) is { IsEnding: false } lease
+        ? new LeaseAnswer.Alive(lease.Term, lease.Ends > Now ? lease.Ends - Now : TimeSpan.Zero)
+        : Missing(tenure, id);
+
+    private static LeaseAnswer Missing(Tenure tenure, long id) =>
+        tenure.Book.IsEnding(id) ? new LeaseAnswer.Ending() : new LeaseAnswer.Absent();
+
+    private void SetTenure(Tenure? next)
+    {
+        lock (_gate)
+        {
+            _tenure?.End();
+            _tenure = next;
+        }
+    }
+
+    /// <summary>Sets the timer to when the next lease may be due, if it is not set to an earlier moment.</summary>
+    private void Arm()
+    {
+        if (_tenure is { Loaded.IsCompleted: true } tenure && tenure.Book.Next is { } next && !(tenure.Armed <= next))
+        {
+            tenure.Armed = next;
+            var wait = Math.Clamp((next - Now).TotalMilliseconds, 0, _maxWait.TotalMilliseconds);
+            _timer.Change(TimeSpan.FromMilliseconds(wait), Timeout.InfiniteTimeSpan);
+        }
+    }
+
+    private void OnTimer()
+    {
+        lock (_gate)
+        {
+            _tenure?.SignalDue();
+        }
+    }
+
+    private void ReleaseHold(Tenure tenure, long id)
+    {
+        lock (_gate)
+        {
+            tenure.Book.ReleaseHold(id, Now);
+        }
+    }
+
+    private sealed class LeaseHold(LeaseService service, Tenure tenure, long id) : IDisposable
+    {
+        private bool _isReleased;
+
+        public void Dispose()
+        {
+            if (!Interlocked.Exchange(ref _isReleased, true))
+            {
+                service.ReleaseHold(tenure, id);
+            }
+        }
+    }
+}

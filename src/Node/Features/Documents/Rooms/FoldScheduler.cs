@@ -1,0 +1,132 @@
+namespace RaftCluster.Node.Features.Documents;
+
+/// <summary>
+/// Decides when a room folds its document, and which editor it asks for that. A fold replaces the document's many
+/// update rows with one editor's complete state. It is due after enough updates or bytes, or when rows were lost.
+/// </summary>
+/// <param name="rows">The document's rows.</param>
+/// <param name="early">By how many updates it folds early, from 0 to <see cref="MaxEarly"/>.</param>
+internal sealed class FoldScheduler(StoredRows rows, int early)
+{
+    public const int MinUpdates = 500;
+
+    /// <summary>
+    /// The maximum jitter. Documents that grow in step must not fold together, because their removals would delay all
+    /// writes.
+    /// </summary>
+    public const int MaxEarly = 200;
+
+    /// <summary>
+    /// The next fold waits for one update per 300 bytes of the last fold, which are 400 bytes in a row.
+    /// </summary>
+    private const int RowBytesForUpdate = 400;
+
+    /// <summary>
+    /// A fold is also due after this many bytes. A few long updates would otherwise fill a document that could be
+    /// folded.
+    /// </summary>
+    private const long MaxBytes = DocumentLimits.Rows / 4;
+
+    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(30);
+
+    /// <summary>
+    /// The delay before a repair. A large document is removed in steps, and must not be restored between two of them.
+    /// </summary>
+    private static readonly TimeSpan _beforeRepair = TimeSpan.FromSeconds(5);
+
+    private int _updates;
+    private long _bytes;
+    private bool _needsRepair;
+    private TimeSpan _notBefore;
+    private int _nextEditor;
+
+    private bool IsDue => _needsRepair
+        || _bytes > MaxBytes
+        || _updates + early >= Math.Max(MinUpdates, rows.Folded / RowBytesForUpdate);
+
+    public void OnRowAdded(StoredRow row) 
+{
+_updates = _updates + row.Updates;
+_bytes = _bytes + row.Size;
+}
+
+    /// <summary>Records that rows were removed, by a fold of this site or of another one.</summary>
+    public void OnRowsRemoved() 
+{
+_updates = Math.Min(_updates, rows.Updates);
+_bytes = Math.Min(_bytes, rows.Size - rows.Folded);
+}
+
+    /// <summary>Records that rows were removed whose content no other row has. An editor's state restores it.</summary>
+    public void OnContentLost(TimeSpan now) 
+{
+_needsRepair = true;
+_notBefore = now + _beforeRepair;
+}
+
+    /// <summary>Resets the counts, after an editor has responded with all that it could be expected to have.</summary>
+    public void ResetCounts() 
+{
+_updates = 0;
+_bytes = 0;
+_needsRepair = false;
+}
+
+    /// <summary>
+    /// Records an editor's complete state, and marks the editor as unfit if the state covers too few rows.
+    /// </summary>
+    public void OnStateReceived(Editor editor, UpdateOutline state)
+    {
+        // Another site may have folded meanwhile.
+        var expected = Math.Min(editor.RowsToFold, rows.Count) / 2;
+        editor.IsUnfitToFold = rows.CoveredBy(state).Count < expected;
+        editor.RowsToFold = 0;
+        if (!editor.IsUnfitToFold)
+        {
+            ResetCounts();
+        }
+    }
+
+    /// <summary>Records that the fold is stored, so the next one need not wait.</summary>
+    public void OnFoldStored() => _notBefore = _needsRepair ? _notBefore : default;
+
+    /// <summary>Requests the state of the next suitable editor, if a fold is due.</summary>
+    public void RequestState(List<Editor> editors, TimeSpan now)
+    {
+        if (!IsDue || now < _notBefore)
+        {
+            return;
+        }
+
+        for (var tries = 0; tries < editors.Count; tries++)
+        {
+            _nextEditor = (_nextEditor + 1) % editors.Count;
+            if (editors[_nextEditor] is { HasResponded: true, RowsToFold: 0, IsUnfitToFold: false, IsClosed: false } editor)
+            {
+                RequestState(editor, now);
+                return;
+            }
+        }
+    }
+
+    /// <summary>Requests one editor's state now, unless a request is already pending.</summary>
+    public void RequestState(Editor editor, TimeSpan now)
+    {
+        if (editor.RowsToFold == 0)
+        {
+            editor.RowsToFold = Math.Max(1, rows.Count);
+            editor.StateRequestedAt = now;
+            _notBefore = now + _timeout;
+            editor.Send(Messages.FullStateRequest);
+        }
+    }
+
+    /// <summary>Stops waiting for the state of an editor that has left.</summary>
+    public void OnEditorLeft(Editor editor)
+    {
+        if (editor.RowsToFold > 0)
+        {
+            OnFoldStored();
+        }
+    }
+}

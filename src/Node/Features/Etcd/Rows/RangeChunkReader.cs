@@ -1,0 +1,117 @@
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Wire;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Etcd.Rows;
+
+/// <summary>
+/// Reads a range in key order, one chunk at a time, so that a long response need not be in memory at once. The last
+/// chunk has the count.
+/// </summary>
+internal sealed class RangeChunkReader : IDisposable
+{
+    /// <summary>The approximate size of a chunk when the response is sent while it is read.</summary>
+    public const int ChunkBytes = 512 << 10;
+
+    /// <summary>How many rows are counted between checks of the clock.</summary>
+    private const int CountBatchSize = 1000;
+
+    private readonly IRowReader _rows;
+    private readonly RangeRequest _request;
+    private readonly KeyRange _keys;
+    private readonly long _revision;
+    private IEnumerator<Row> _iterator;
+    private long _seen;
+    private long _returned;
+
+    /// <param name="rows">The view, which has the request's revision.</param>
+    /// <param name="request">The request.</param>
+    public RangeChunkReader(IRowReader rows, RangeRequest request)
+    {
+        _rows = rows;
+_request = request;
+_keys = KeyRanges.Of(request.Key, request.RangeEnd);
+        _revision = RangeResponses.RevisionOf(rows, request);
+        _iterator = rows.Range(TableNames.KeyValue, _keys, _revision, RangeResponses.IsDescending(request)).GetEnumerator();
+    }
+
+    /// <summary>Whether the last chunk was read.</summary>
+    public bool IsDone { get; private set; }
+
+    /// <summary>Reads the next chunk, yielding to other long reads.</summary>
+    /// <param name="chunk">Receives the rows.</param>
+    /// <param name="maxBytes">The size in bytes at which the chunk is full.</param>
+    /// <param name="call">The request, whose budget counts the rows.</param>
+    /// <param name="pace">Tracks how long the read has held its thread.</param>
+    /// <returns>The rejection if a row got no memory, after which nothing more can be read; otherwise null.</returns>
+    public async ValueTask<EtcdStatus?> ReadAsync(RangeResponse chunk, long maxBytes, EtcdCall call, Pace pace)
+    {
+        var bytes = 0L;
+        while (!_request.CountOnly && _iterator.MoveNext())
+        {
+            _seen++;
+            if (RangeResponses.MatchesFilters(_request, _iterator.Current))
+            {
+                if (_request.Limit > 0 && _returned == _request.Limit)
+                {
+                    chunk.More = true;
+                    break;
+                }
+
+                var row = RangeResponses.ToKeyValue(_iterator.Current, _request.KeysOnly);
+                if (call.Budget.Charge(ResponseMeter.SizeOf(row)) is { } rejection)
+                {
+                    // No budget covers the rejected row, so drop it before the call waits for a thread.
+                    _iterator.Dispose();
+                    _iterator = Enumerable.Empty<Row>().GetEnumerator();
+                    return rejection;
+                }
+
+                chunk.Kvs.Add(row);
+                (_returned, bytes) = (_returned + 1, bytes + ResponseMeter.SizeOf(row));
+                if (bytes >= maxBytes)
+                {
+                    return null;
+                }
+            }
+
+            if (pace.ShouldYield)
+            {
+                await pace.YieldAsync(_iterator.Current.Key.Length + _iterator.Current.Value.Length, call.Aborted);
+            }
+        }
+
+        chunk.Count = chunk.More || _request.CountOnly ? await CountAsync(pace, call.Aborted) : _seen;
+        IsDone = true;
+        return null;
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _iterator.Dispose();
+
+    private async ValueTask<long> CountAsync(Pace pace, CancellationToken aborted)
+    {
+        if (_rows.CountFromIndex(TableNames.KeyValue, _keys, _revision) is { } all)
+        {
+            return all;
+        }
+
+        var keys = _keys;
+        long step, count = 0;
+        do
+        {
+            if (pace.IsLate)
+            {
+                await pace.YieldAsync(aborted);
+            }
+
+            step = _rows.Count(TableNames.KeyValue, ref keys, _revision, CountBatchSize);
+            count += step;
+        }
+        while (step == CountBatchSize);
+
+        return count;
+    }
+}

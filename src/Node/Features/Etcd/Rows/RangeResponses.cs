@@ -1,0 +1,219 @@
+using Google.Protobuf;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Wire;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Etcd.Rows;
+
+/// <summary>Builds the response to a range request: it filters, sorts and limits the rows as etcd does.</summary>
+internal static class RangeResponses
+{
+    private static readonly Comparer<ReadOnlyMemory<byte>> _bytes =
+        Comparer<ReadOnlyMemory<byte>>.Create(static (left, right) => left.Span.SequenceCompareTo(right.Span));
+
+    /// <summary>Validates a request; null if it is valid.</summary>
+    public static EtcdStatus? Check(RangeRequest request) 
+{
+if (request.Key.IsEmpty)
+{
+return EtcdStatus.EmptyKey;
+}
+
+if (Enum.IsDefined(request.SortOrder) && Enum.IsDefined(request.SortTarget))
+{
+return null;
+}
+
+return EtcdStatus.InvalidSort;
+}
+
+    /// <summary>Why rows can't be read at a revision; null when they can.</summary>
+    public static EtcdStatus? CheckRevision(IRowReader rows, long revision) 
+{
+if (revision > rows.Position.Revision)
+{
+return EtcdStatus.FutureRevision;
+}
+
+if (revision > 0 && revision < rows.OldestRevision)
+{
+return EtcdStatus.Compacted;
+}
+
+return null;
+}
+
+    /// <summary>The revision that a request reads.</summary>
+    public static long RevisionOf(IRowReader rows, RangeRequest request) =>
+        request.Revision > 0 ? request.Revision : rows.Position.Revision;
+
+    /// <summary>Reads the single key of a request without <c>range_end</c>.</summary>
+    public static void ReadOne(RangeResponse response, IRowReader rows, RangeRequest request)
+    {
+        if (rows.Get(TableNames.KeyValue, request.Key.Span, RevisionOf(rows, request)) is not { } row)
+        {
+            return;
+        }
+
+        response.Count = 1;
+        if (!request.CountOnly && MatchesFilters(request, row))
+        {
+            response.Kvs.Add(ToKeyValue(row, request.KeysOnly));
+        }
+    }
+
+    /// <summary>
+    /// Reads a complete response. It yields regularly, because consensus runs on the same threads as requests.
+    /// </summary>
+    /// <returns>The rejection if the call's budget has no memory for it; otherwise null.</returns>
+    public static async ValueTask<EtcdStatus?> ReadAsync(
+        RangeResponse response, IRowReader rows, RangeRequest request, EtcdCall call, Pace pace)
+    {
+        if (pace.IsLate)
+        {
+            await pace.YieldAsync(call.Aborted);
+        }
+
+        if (request.RangeEnd.IsEmpty)
+        {
+            ReadOne(response, rows, request);
+            return call.Budget.Charge(response.Kvs.Sum(ResponseMeter.SizeOf));
+        }
+
+        if (!IsInKeyOrder(request))
+        {
+            return await ReadSortedAsync(response, rows, request, call, pace);
+        }
+
+        using var reader = new RangeChunkReader(rows, request);
+        return await reader.ReadAsync(response, long.MaxValue, call, pace);
+    }
+
+    /// <summary>
+    /// Sorts the rows without their values, unless the value is the sort key, and then reads the values of the rows
+    /// that are returned.
+    /// </summary>
+    private static async ValueTask<EtcdStatus?> ReadSortedAsync(
+        RangeResponse response, IRowReader rows, RangeRequest request, EtcdCall call, Pace pace)
+    {
+        var revision = RevisionOf(rows, request);
+var isByValue = request.SortTarget == RangeRequest.Types.SortTarget.Value;
+        var found = new List<Row>();
+        foreach (var row in rows.Range(TableNames.KeyValue, KeyRanges.Of(request.Key, request.RangeEnd), revision))
+        {
+            response.Count++;
+            if (MatchesFilters(request, row))
+            {
+                if (call.Budget.Charge(
+                    ResponseMeter.RowCost + row.Key.Length + (isByValue ? row.Value.Length : 0)) is { } rejection)
+                {
+                    return rejection;
+                }
+
+                found.Add(isByValue ? row : row with { Key = row.Key.ToArray(), Value = default });
+            }
+
+            if (pace.ShouldYield)
+            {
+                await pace.YieldAsync(row.Key.Length + row.Value.Length, call.Aborted);
+            }
+        }
+
+        response.More = request.Limit > 0 && found.Count > request.Limit;
+        foreach (var row in Sort(request, found).Take(response.More ? (int)request.Limit : found.Count))
+        {
+            var withValue = isByValue || request.KeysOnly ? row : rows.Get(TableNames.KeyValue, row.Key.Span, revision)!;
+            if (call.Budget.Charge(withValue.Value.Length - row.Value.Length) is { } rejection)
+            {
+                return rejection;
+            }
+
+            response.Kvs.Add(ToKeyValue(withValue, request.KeysOnly));
+            if (pace.ShouldYield)
+            {
+                await pace.YieldAsync(call.Aborted);
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>
+    /// Builds a response from rows that were already read in key order: the whole range, or as many as the limit needs.
+    /// </summary>
+    /// <param name="request">The request.</param>
+    /// <param name="rows">The rows, in descending order if the request asks for that.</param>
+    /// <param name="count">The number of rows in the range; null if <paramref name="rows"/> has all of them.</param>
+    public static RangeResponse Of(RangeRequest request, IReadOnlyList<Row> rows, long? count)
+    {
+        var response = new RangeResponse { Count = count ?? rows.Count };
+        if (request.CountOnly)
+        {
+            return response;
+        }
+
+        var matching = IsByKey(request) ? rows : Sort(request, rows.Where(row => MatchesFilters(request, row)));
+        foreach (var row in matching)
+        {
+            if (request.Limit > 0 && response.Kvs.Count == request.Limit)
+            {
+                response.More = true;
+                break;
+            }
+
+            response.Kvs.Add(ToKeyValue(row, request.KeysOnly));
+        }
+
+        return response;
+    }
+
+    /// <summary>
+    /// Whether the request sorts by key and has no filter, so that only the returned rows need to be read.
+    /// </summary>
+    public static bool IsByKey(RangeRequest request) =>
+        (request.SortTarget == RangeRequest.Types.SortTarget.Key)
+        && request is { MinModRevision: 0, MaxModRevision: 0, MinCreateRevision: 0, MaxCreateRevision: 0 };
+
+    /// <summary>Whether the response needs no sorting, though it may filter rows.</summary>
+    public static bool IsInKeyOrder(RangeRequest request) =>
+        request.CountOnly || request.SortTarget == RangeRequest.Types.SortTarget.Key;
+
+    /// <summary>Whether the sort order is descending.</summary>
+    public static bool IsDescending(RangeRequest request) => request.SortOrder == RangeRequest.Types.SortOrder.Descend;
+
+    /// <summary>
+    /// Converts a row to etcd's message. A key without its value is copied, because it shares its buffer with the
+    /// value.
+    /// </summary>
+    public static KeyValue ToKeyValue(Row row, bool keysOnly = false) => new()
+    {
+        Key = keysOnly ? ByteString.CopyFrom(row.Key.Span) : UnsafeByteOperations.UnsafeWrap(row.Key),
+        Value = keysOnly ? ByteString.Empty : UnsafeByteOperations.UnsafeWrap(row.Value),
+        CreateRevision = row.Created,
+        ModRevision = row.Revision,
+        Version = row.Version,
+        Lease = row.Lease,
+    };
+
+    /// <summary>Whether a row passes the request's revision filters.</summary>
+    public static bool MatchesFilters(RangeRequest request, Row row) =>
+        row.Revision >= request.MinModRevision
+        && (request.MaxModRevision == 0 || row.Revision <= request.MaxModRevision)
+        && row.Created >= request.MinCreateRevision
+        && (request.MaxCreateRevision == 0 || row.Created <= request.MaxCreateRevision);
+
+    private static IEnumerable<Row> Sort(RangeRequest request, IEnumerable<Row> rows) => request.SortTarget switch
+    {
+        RangeRequest.Types.SortTarget.Version => Sort(request, rows, static row => row.Version),
+        RangeRequest.Types.SortTarget.Create => Sort(request, rows, static row => row.Created),
+        RangeRequest.Types.SortTarget.Mod => Sort(request, rows, static row => row.Revision),
+        RangeRequest.Types.SortTarget.Value => Sort(request, rows, static row => row.Value, _bytes),
+        _ => IsDescending(request) ? rows.Reverse() : rows,
+    };
+
+    private static IOrderedEnumerable<Row> Sort<T>(
+        RangeRequest request, IEnumerable<Row> rows, Func<Row, T> by, IComparer<T>? comparer = null) =>
+        IsDescending(request) ? rows.OrderByDescending(by, comparer) : rows.OrderBy(by, comparer);
+}

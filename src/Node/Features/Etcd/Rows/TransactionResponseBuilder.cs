@@ -1,0 +1,169 @@
+using System.Collections.Immutable;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Etcd.Rows;
+
+/// <summary>A read that must still be served from history to complete a response.</summary>
+/// <param name="Range">Which rows, at which revision.</param>
+/// <param name="Fill">Puts them into the response.</param>
+internal readonly record struct OpenRead(RangeRequest Range, Action<RangeResponse> Fill);
+
+/// <summary>
+/// Builds etcd's responses from the results of a transaction. Each operation's header has the revision at that point:
+/// the old one before the first change, and the new one from then on.
+/// </summary>
+internal sealed class TransactionResponseBuilder
+{
+    private readonly HistoryReads? _historyReads;
+    private readonly long _before;
+    private readonly long _after;
+    private long _revision;
+
+    /// <param name="outcome">What the transaction did.</param>
+    /// <param name="historyReads">The plan for reading from history, if the log entry had no reads.</param>
+    public TransactionResponseBuilder(Outcome.Transacted outcome, HistoryReads? historyReads)
+    {
+        _historyReads = historyReads;
+_after = outcome.Revision;
+        _revision = _before = outcome.Results.Any(HasChanged) ? _after - 1 : _after;
+    }
+
+    /// <summary>The reads that must still be served from history; null if there are none.</summary>
+    public List<OpenRead>? PendingReads { get; private set; }
+
+    /// <summary>The responses of a branch.</summary>
+    /// <param name="plan">The branch.</param>
+    /// <param name="results">What its operations did.</param>
+    public List<ResponseOp> Build(TransactionPlan plan, ImmutableArray<OperationResult> results)
+    {
+        var responses = new List<ResponseOp>(plan.Steps.Count);
+        var at = 0;
+        foreach (var step in plan.Steps)
+        {
+            var response = Build(step, results.AsSpan().Slice(at, step.Results));
+            if (_historyReads is not null || step.Request.RequestRange is { Revision: > 0 })
+            {
+                DeferRead(step.Request, response);
+            }
+
+            responses.Add(response);
+            at += step.Results;
+        }
+
+        return responses;
+    }
+
+    /// <summary>The response to a single put.</summary>
+    public static PutResponse Build(PutRequest request, ReadOnlySpan<OperationResult> results, ResponseHeader header) => new()
+    {
+        Header = header,
+        PrevKv = request.PrevKv && results[0] is OperationResult.Got { Row: { } before } ? RangeResponses.ToKeyValue(before) : null,
+    };
+
+    /// <summary>The response to a single delete.</summary>
+    public static DeleteRangeResponse Build(DeleteRangeRequest request, ReadOnlySpan<OperationResult> results, ResponseHeader header)
+    {
+        var response = new DeleteRangeResponse
+        {
+            Header = header,
+            Deleted = results[^1] switch
+            {
+                OperationResult.Deleted { Existed: true } => 1,
+                OperationResult.RangeDeleted range => range.Count,
+                _ => 0,
+            },
+        };
+        if (request.PrevKv)
+        {
+            response.PrevKvs.AddRange(RowsOf(results[0]).Select(static row => RangeResponses.ToKeyValue(row)));
+        }
+
+        return response;
+    }
+
+    private ResponseOp Build(TransactionStep step, ReadOnlySpan<OperationResult> results)
+    {
+        if (results.Length > 0 && results[^1] is not OperationResult.Chosen && HasChanged(results[^1]))
+        {
+            _revision = _after;
+        }
+
+        var header = new ResponseHeader { Revision = _revision };
+        switch (step.Request.RequestCase)
+        {
+            case RequestOp.RequestOneofCase.RequestRange:
+                var response = Build(step.Request.RequestRange, results);
+                response.Header = header;
+                return new ResponseOp { ResponseRange = response };
+            case RequestOp.RequestOneofCase.RequestPut:
+                return new ResponseOp { ResponsePut = Build(step.Request.RequestPut, results, header) };
+            case RequestOp.RequestOneofCase.RequestDeleteRange:
+                return new ResponseOp { ResponseDeleteRange = Build(step.Request.RequestDeleteRange, results, header) };
+            default:
+                var chosen = (OperationResult.Chosen)results[0];
+                // etcd leaves this header empty.
+                var inner = new TxnResponse { Header = new ResponseHeader(), Succeeded = chosen.Succeeded };
+                inner.Responses.AddRange(Build(chosen.Succeeded ? step.Then! : step.Else!, chosen.Results));
+                return new ResponseOp { ResponseTxn = inner };
+        }
+    }
+
+    private void DeferRead(RequestOp operation, ResponseOp response)
+    {
+        if (HistoryReads.RangeOf(operation)?.Clone() is not { } range)
+        {
+            return;
+        }
+
+        if (range.Revision <= 0)
+        {
+            range.Revision = _historyReads!.IsAfter(operation) ? _after : _before;
+        }
+
+        (PendingReads ??= []).Add(new OpenRead(range, read =>
+        {
+            if (response.ResponseRange is { } placeholder)
+            {
+                read.Header = placeholder.Header;
+                response.ResponseRange = read;
+            }
+            else if (response.ResponsePut is { } put)
+            {
+                put.PrevKv = read.Kvs.FirstOrDefault();
+            }
+            else
+            {
+                response.ResponseDeleteRange.PrevKvs.AddRange(read.Kvs);
+            }
+        }));
+    }
+
+    private static RangeResponse Build(RangeRequest range, ReadOnlySpan<OperationResult> results)
+    {
+        if (results.IsEmpty)
+        {
+            return new RangeResponse();
+        }
+
+        return results[0] is OperationResult.Ranged { Rows.IsEmpty: true, Count: > 0 } counted
+            ? new RangeResponse { Count = counted.Count }
+            : RangeResponses.Of(range, RowsOf(results[0]), results.Length > 1 ? ((OperationResult.Ranged)results[1]).Count : null);
+    }
+
+    private static bool HasChanged(OperationResult result) => result switch
+    {
+        OperationResult.Written => true,
+        OperationResult.Deleted deleted => deleted.Existed,
+        OperationResult.RangeDeleted range => range.Count > 0,
+        OperationResult.Chosen chosen => chosen.Results.Any(HasChanged),
+        _ => false,
+    };
+
+    private static ImmutableArray<Row> RowsOf(OperationResult result) => result switch
+    {
+        OperationResult.Got { Row: { } row } => [row],
+        OperationResult.Ranged ranged => ranged.Rows,
+        _ => [],
+    };
+}

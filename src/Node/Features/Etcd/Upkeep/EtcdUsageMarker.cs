@@ -1,0 +1,50 @@
+using RaftCluster.Node.Api;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Etcd.Upkeep;
+
+/// <summary>
+/// Records in the cluster that etcd's clients use it. A restore or recovery then raises the revision.
+/// </summary>
+/// <param name="api">The node's services.</param>
+internal sealed class EtcdUsageMarker(NodeServices api)
+{
+    /// <summary>The term in which this node has proposed the marker, or is proposing it.</summary>
+    private long _term = -1;
+
+    /// <summary>
+    /// Whether a method indicates a client that relies on revisions or leases. The methods that monitoring calls do
+    /// not.
+    /// </summary>
+    public static bool IsIndicatedBy(string method) =>
+        method.Split('/')[0] is "KV" or "Watch" or "Lease" or "Lock" or "Election" or "Migration";
+
+    /// <summary>
+    /// Proposes the marker in the background, once per term, because a member of an earlier version may have ignored
+    /// it.
+    /// </summary>
+    public void Record()
+    {
+        var leadership = api.Consensus.Leadership;
+        if (Volatile.Read(ref _term) != leadership.Term
+            && leadership.Leader is not null
+            && Interlocked.Exchange(ref _term, leadership.Term) != leadership.Term)
+        {
+            BackgroundTasks.StartJob("note of etcd clients", ProposeAsync, AllowRetry);
+        }
+    }
+
+    private async Task ProposeAsync()
+    {
+        using var deadline = Deadline.Start(EtcdLimits.MaxWait, api.Time);
+        var marker = EntryCodec.EncodeTransaction(Notes.RecordEtcdClients);
+        if (!await ProposalPath.RunAsync(
+            new InternalRequest(api), marker, removesMany: false, deadline,
+            static (_, proposal, _) => proposal is Consensus.Proposal.Done))
+        {
+            AllowRetry();
+        }
+    }
+
+    private void AllowRetry() => Volatile.Write(ref _term, -1);
+}

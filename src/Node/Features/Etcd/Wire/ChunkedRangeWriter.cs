@@ -1,0 +1,82 @@
+using System.Buffers;
+using System.Text;
+using Google.Protobuf;
+using RaftCluster.Node.Features.Etcd.Messages;
+
+namespace RaftCluster.Node.Features.Etcd.Wire;
+
+/// <summary>Sends one <see cref="RangeResponse"/> in chunks, so that it is never in memory as a whole.</summary>
+internal sealed class ChunkedRangeWriter : IDisposable
+{
+    private readonly HttpContext _http;
+    private readonly bool _isJson;
+    private readonly CancellationTokenSource _limit;
+    private bool _hasRows;
+
+    /// <param name="http">The request.</param>
+    /// <param name="length">
+    /// The total length of the chunks as protobuf, which parses concatenated chunks as one message.
+    /// </param>
+    public ChunkedRangeWriter(HttpContext http, int length)
+    {
+        _http = http;
+_isJson = !GrpcStream.Matches(http.Request);
+        _limit = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
+        _limit.CancelAfter(EtcdLimits.SendTimeout(length));
+        if (_isJson)
+        {
+            http.Response.ContentType = "application/json";
+            http.Response.BodyWriter.Write("{\"kvs\":["u8);
+        }
+        else
+        {
+            GrpcFrames.WritePrefix(http.Response.BodyWriter, length);
+        }
+    }
+
+    /// <summary>Sends a chunk. The last one has the header, and the others have only rows.</summary>
+    /// <returns>False when the client took too long, or is gone.</returns>
+    public async ValueTask<bool> WriteAsync(RangeResponse chunk)
+    {
+        var output = _http.Response.BodyWriter;
+        if (_isJson)
+        {
+            WriteJson(output, chunk);
+        }
+        else
+        {
+            output.Write(chunk.ToByteArray());
+        }
+
+        try
+        {
+            return !(await output.FlushAsync(_limit.Token)).IsCompleted;
+        }
+        catch (OperationCanceledException)
+        {
+            _http.Abort();
+            return false;
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _limit.Dispose();
+
+    private void WriteJson(IBufferWriter<byte> output, RangeResponse chunk)
+    {
+        foreach (var row in chunk.Kvs)
+        {
+            output.Write(_hasRows ? ","u8 : default);
+            Encoding.UTF8.GetBytes(GatewayJson.Format(row), output);
+            _hasRows = true;
+        }
+
+        if (chunk.Header is not null)
+        {
+            var rest = GatewayJson.Format(
+                new RangeResponse { Header = chunk.Header, More = chunk.More, Count = chunk.Count });
+            output.Write("],"u8);
+            Encoding.UTF8.GetBytes(rest.AsSpan(1), output);
+        }
+    }
+}

@@ -1,0 +1,189 @@
+using RaftCluster.Node.Core.Consistency;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>
+/// Runs all subscriptions on the leader. It loads each from its stored definition, reloads it when that changes, and
+/// triggers its periodic saving. In a cluster without subscriptions it only polls for new ones.
+/// </summary>
+/// <param name="services">The node's services.</param>
+internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyncDisposable
+{
+    /// <summary>The maximum number of subscriptions in a cluster.</summary>
+    public const int MaxSubscriptions = 256;
+
+    /// <summary>
+    /// Once in this many ticks, the definitions are checked and the progress past skipped changes is saved.
+    /// </summary>
+    private const int TicksPerCheck = 5;
+
+    private static readonly TimeSpan _tick = TimeSpan.FromMilliseconds(200);
+
+    private readonly CancellationTokenSource _stop = new();
+    private readonly Lock _gate = new();
+    private readonly SortedDictionary<string, Subscription> _served = new(StringComparer.Ordinal);
+    private readonly List<Task> _runs = [];
+    private Task _running = Task.CompletedTask;
+
+    // The term in which this node serves them, and the one in which its rows are known to have all earlier progress.
+    private long _term;
+    private long _confirmed;
+
+    /// <summary>Sends the events of subscriptions with a push; null when this node can't.</summary>
+    public IPusher? Pusher { get; set; }
+
+    public SubscriptionServices Services => services;
+
+    /// <summary>Begins to serve whenever this node leads.</summary>
+    public void Start() => _running = WhileLeading.RunAsync(
+        "subscriptions", services.Consensus, ServeAsync, services.Consensus.Fail, _stop.Token);
+
+    /// <summary>Whether this node leads, and has all that earlier leaders saved.</summary>
+    /// <param name="confirms">Whether a round to the majority must confirm the leadership now.</param>
+    /// <param name="cancellation">Cancelled when the caller waits no longer.</param>
+    public async ValueTask<bool> LeadsAsync(bool confirms, CancellationToken cancellation)
+    {
+        var term = Volatile.Read(ref _term);
+var consensus = services.Consensus;
+        if (term > 0 && (confirms || Volatile.Read(ref _confirmed) != term))
+        {
+            try
+            {
+                if (await ReadBarrier.WaitAsync(consensus, cancellation) is null)
+                {
+                    return false;
+                }
+
+                Volatile.Write(ref _confirmed, term);
+            }
+            catch (OperationCanceledException)
+            {
+                return false;
+            }
+        }
+
+        return term > 0 && consensus.LedTerm == term;
+    }
+
+    /// <summary>Finds a subscription as it is defined now, and begins to serve it if it is new.</summary>
+    /// <param name="name">Its name.</param>
+    /// <param name="found">The subscription; null when there is none.</param>
+    /// <returns>False when this node does not lead, or <see cref="LeadsAsync"/> has not shown that yet.</returns>
+    public bool TryFind(string name, out Subscription? found)
+    {
+        lock (_gate)
+        {
+            found = null;
+            if (_term == 0 || Volatile.Read(ref _confirmed) != _term)
+            {
+                return false;
+            }
+
+            using var rows = services.Hub.Store.Read();
+            var row = SubscriptionRow.RowOf(rows, name);
+            if (_served.TryGetValue(name, out found) && found.Revision == row?.Revision
+                && !found.Stopped.IsCancellationRequested)
+            {
+                return true;
+            }
+
+            found?.End();
+            _ = _served.Remove(name);
+            services.LetterQuota.Track(name, tally: null);
+            found = row is null ? null : new Subscription(services, _term, new SubscriptionRow(name, row), rows);
+            if (found is not null)
+            {
+                _served[name] = found;
+                _ = _runs.RemoveAll(static run => run.IsCompleted);
+                _runs.Add(found.RunAsync(Pusher));
+            }
+
+            return true;
+        }
+    }
+
+    /// <summary>All subscriptions as they are defined now, by name; none on a node that does not lead.</summary>
+    public List<Subscription> FindAll() =>
+        [.. Names().Union(Served().Select(static one => one.Name)).Select(Find).OfType<Subscription>()];
+
+    /// <summary>The status of all subscriptions; none on a node that does not lead.</summary>
+    public List<SubscriptionStatus> GetStatuses() => Served().ConvertAll(static one => one.GetStatus());
+
+    /// <summary>Saves how far each subscription has read, so that none holds history that it does not need.</summary>
+    public async Task SavePositionsAsync(CancellationToken cancellation)
+    {
+        if (Names().Count > 0 && await LeadsAsync(confirms: false, cancellation))
+        {
+            await Task.WhenAll(FindAll().Select(async subscription =>
+            {
+                await subscription.CatchUpAsync(cancellation);
+                _ = await subscription.SaveAsync(cancellation, savesPosition: true);
+            }));
+        }
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        await _stop.CancelAsync();
+        await _running;
+        _stop.Dispose();
+    }
+
+    private Subscription? Find(string name) => TryFind(name, out var found) ? found : null;
+
+    private List<string> Names()
+    {
+        using var rows = services.Hub.Store.Read();
+        return SubscriptionRow.Names(rows);
+    }
+
+    private List<Subscription> Served()
+    {
+        lock (_gate)
+        {
+            return [.. _served.Values];
+        }
+    }
+
+    private async Task ServeAsync(long term, CancellationToken leadershipEnded)
+    {
+        Volatile.Write(ref _term, term);
+        try
+        {
+            await Task.Yield();
+            for (var ticks = 0L; ; ticks++)
+            {
+                var isCheckTick = ticks % TicksPerCheck == 0;
+                if (isCheckTick && (Served().Count > 0 || Names().Count > 0) && await LeadsAsync(confirms: false, leadershipEnded))
+                {
+                    _ = FindAll();
+                }
+
+                // All save at the same moment, so that they share an entry.
+                Served().ForEach(subscription => subscription.Tick(savesPosition: isCheckTick));
+                await Task.Delay(_tick, services.Time, leadershipEnded);
+            }
+        }
+        finally
+        {
+            await EndAllAsync();
+        }
+    }
+
+    private Task EndAllAsync()
+    {
+        lock (_gate)
+        {
+            Volatile.Write(ref _term, 0);
+            foreach (var (name, subscription) in _served)
+            {
+                subscription.End();
+                services.LetterQuota.Track(name, tally: null);
+            }
+
+            _served.Clear();
+            return Task.WhenAll(_runs);
+        }
+    }
+}

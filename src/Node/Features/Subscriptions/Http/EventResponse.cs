@@ -1,0 +1,101 @@
+using System.Buffers;
+using System.Text.Json;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Http;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>
+/// A JSON response that contains a subscription's events. It is sent in chunks, so that no event is copied whole.
+/// </summary>
+internal sealed class EventResponse
+{
+    private const int ChunkSize = 256 << 10;
+
+    /// <summary>A client that reads nothing for this long is disconnected, to free the memory of its events.</summary>
+    private static readonly TimeSpan _maxStall = TimeSpan.FromSeconds(30);
+
+    private readonly ArrayBufferWriter<byte> _frame = new(256);
+    private readonly List<(int At, ReadOnlyMemory<byte> Json)> _events = [];
+
+    /// <summary>Responds with the JSON members that <paramref name="write"/> writes.</summary>
+    public static async ValueTask EndAsync(Call call, Action<Utf8JsonWriter, EventResponse> write)
+    {
+        var response = new EventResponse();
+        using (var json = new Utf8JsonWriter(response._frame, JsonText.Options))
+        {
+            json.WriteStartObject();
+            write(json, response);
+            json.WriteEndObject();
+        }
+
+        var length = response.Segments().Sum(static segment => (long)segment.Length);
+        call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
+        call.Response.ContentType = "application/json";
+call.Response.ContentLength = length;
+        if (!call.IsHead)
+        {
+            call.ReserveResponse(Math.Min(length, ChunkSize));
+            await response.WriteAsync(call);
+        }
+    }
+
+    /// <summary>Writes an event as the next value.</summary>
+    public void Add(Utf8JsonWriter json, ReadOnlyMemory<byte> eventJson)
+    {
+        // A single digit is the placeholder.
+        json.WriteNumberValue(0);
+        _events.Add(((int)json.BytesCommitted + json.BytesPending - 1, eventJson));
+    }
+
+    private static async ValueTask<bool> FlushAsync(Call call)
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(call.Aborted);
+        limit.CancelAfter(_maxStall);
+        try
+        {
+            return !(await call.Response.BodyWriter.FlushAsync(limit.Token)).IsCompleted;
+        }
+        catch (OperationCanceledException)
+        {
+            return false;
+        }
+    }
+
+    private IEnumerable<ReadOnlyMemory<byte>> Segments()
+    {
+        var from = 0;
+        foreach (var (at, json) in _events)
+        {
+            yield return _frame.WrittenMemory[from..at];
+            yield return json;
+            from = at + 1;
+        }
+
+        yield return _frame.WrittenMemory[from..];
+    }
+
+    private async ValueTask WriteAsync(Call call)
+    {
+        var left = ChunkSize;
+        foreach (var segment in Segments())
+        {
+            var rest = segment;
+            while (rest.Length > left)
+            {
+                call.Response.BodyWriter.Write(rest.Span[..left]);
+                if (!await FlushAsync(call))
+                {
+                    call.Abort();
+                    return;
+                }
+
+                rest = rest[left..];
+left = ChunkSize;
+            }
+
+            call.Response.BodyWriter.Write(rest.Span);
+            left -= rest.Length;
+        }
+    }
+}

@@ -1,0 +1,92 @@
+using System.Net.Sockets;
+using System.Text;
+using Microsoft.Extensions.Logging.Abstractions;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Http;
+using RaftCluster.Node.Http.Listening;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Connections;
+
+namespace RaftCluster.Node.Host;
+
+/// <summary>
+/// A temporary HTTP server for a node that waits to join. It reports that the node is alive, so that no supervisor
+/// kills it, and rejects all other requests.
+/// </summary>
+/// <param name="options">The node's options.</param>
+/// <param name="time">The clock.</param>
+internal sealed class JoinStatusServer(NodeOptions options, TimeProvider time) : IDisposable
+{
+    private ApiListener? _listener;
+
+    /// <summary>The latest reason for waiting; null before the first.</summary>
+    public string? Reason { get; private set; }
+
+    /// <summary>
+    /// Sets the reason, and starts the server on the first call. If the address can't be listened on, the node reports
+    /// that after it has joined.
+    /// </summary>
+    public async Task SetReasonAsync(string reason)
+    {
+        var isFirst = Reason is null;
+        Reason = reason;
+        if (!isFirst)
+        {
+            return;
+        }
+
+        try
+        {
+            _listener = await ApiListener.StartAsync(
+                options.HttpEndPoint,
+                (http, _) => RespondAsync(http),
+                NullLoggerFactory.Instance,
+                time,
+                new NodeConnections(ConnectionLimits.OfProcess(options.MaxConnections), NullLoggerFactory.Instance, time).Http,
+                options.Security.Certificates?.ForClients);
+        }
+        catch (Exception taken) when (taken is IOException or SocketException or ArgumentException)
+        {
+            // Keep waiting without the server.
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _listener?.Dispose();
+
+    private async Task RespondAsync(HttpContext context)
+    {
+        var path = context.Request.Path.Value;
+var response = context.Response;
+        var isLiveness = path == "/livez";
+        var why = $"this node waits until the cluster lets it join: {Reason}";
+        response.Headers[HeaderNames.Node] = options.Node;
+        response.Headers.CacheControl = "no-store";
+        response.StatusCode = isLiveness ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
+        if (!isLiveness)
+        {
+            response.Headers.RetryAfter = "1";
+        }
+
+        var isProbe = isLiveness || path == "/readyz";
+        response.ContentType = isProbe ? "text/plain; charset=utf-8" : "application/problem+json";
+        await response.Body.WriteAsync(
+            isLiveness ? "ok\n"u8.ToArray()
+            : isProbe ? Encoding.UTF8.GetBytes($"[-]joined: {why}\nreadyz failed\n")
+            : JsonText.Write(json =>
+            {
+                var (code, title) = HttpCodes.Text(ProblemCode.NotCaughtUp);
+                json.WriteStartObject();
+                json.WriteString("type", $"/problems/{code}");
+                json.WriteString("title", title);
+                json.WriteNumber("status", response.StatusCode);
+                json.WriteString("detail", why);
+                json.WriteString("code", code);
+                json.WriteString("outcome", HttpCodes.Text(ProblemOutcome.NotApplied));
+                json.WriteBoolean("retryable", true);
+                json.WriteEndObject();
+            }),
+            context.RequestAborted);
+    }
+}

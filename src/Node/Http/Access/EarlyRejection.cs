@@ -1,0 +1,64 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Http.Locks;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Http.Access;
+
+/// <summary>
+/// Rejects a limited token by the request's URL alone, before the body is read and before any other error is revealed.
+/// Passing here grants nothing, because <c>Api</c> checks the parsed request again. Malformed keys are let through for
+/// the handler to reject.
+/// </summary>
+internal static class EarlyRejection
+{
+    /// <summary>Checks a request for a table's definition.</summary>
+    public static Problem? CheckTable(Call call, Caller caller) =>
+        TablePath.Read(call, out var table) is not null ? null : RequestAccess.CheckTable(caller, table);
+
+    /// <summary>Checks a request for one row.</summary>
+    public static Problem? CheckRow(Call call, Caller caller) =>
+        TablePath.Read(call, out var table) is null && Routes.ReadKey(call, out var key) is null
+            ? RequestAccess.CheckRow(call, caller, table, key, LeaseNamed(call))
+            : null;
+
+    /// <summary>Checks a request for a range, or for a new row whose key is not known yet.</summary>
+    public static Problem? CheckRows(Call call, Caller caller) =>
+        TablePath.Read(call, out var table) is null
+        && QueryParameters.Read(call.Target.Query, out var query) is null
+        && RangeParameters.ReadRange(in query, table, out var range) is null
+            ? RequestAccess.CheckRows(call, caller, table, HttpMethods.IsPost(call.Method) ? KeyRange.All : range, LeaseNamed(call))
+            : null;
+
+    /// <summary>Checks the changes that a feed would send.</summary>
+    public static Problem? CheckFeed(Call call, Caller caller) =>
+        QueryParameters.Read(call.Target.Query, out var query) is not null ? null
+        : RequestAccess.CheckFeed(caller, query.Take("table"), query.TakeBytes("prefix"));
+
+    /// <summary>Checks a lock, and the guards that the request adds or drops.</summary>
+    public static Problem? CheckLock(Call call, Caller caller)
+    {
+        if (LockPath.Read(call, out var name) is not null || QueryParameters.Read(call.Target.Query, out var query) is not null)
+        {
+            return null;
+        }
+
+        var table = query.Take("guard-table") ?? TableNames.KeyValue;
+        var guards = query.TakeAll("guard");
+        return HttpMethods.IsDelete(call.Method)
+            ? RequestAccess.CheckRelease(call, caller, name, dropsGuards: guards.Count > 0)
+            : RequestAccess.CheckLock(caller, name, guards.Select(prefix => new Guard(table, prefix)));
+    }
+
+    /// <summary>Checks a list of locks.</summary>
+    public static Problem? CheckLocks(Call call, Caller caller) => QueryParameters.Read(call.Target.Query, out var query) is not null
+        ? null
+        : RequestAccess.CheckLocks(caller, query.TakeBytes("prefix"));
+
+    /// <summary>Checks nothing, for requests that name their rows in the body, or concern no rows.</summary>
+    public static Problem? NoCheck(Call call, Caller caller) => null;
+
+    /// <summary>The lease that a request names; 0 if it names none, or the id is invalid.</summary>
+    public static long LeaseNamed(Call call) =>
+        QueryParameters.Read(call.Target.Query, out var query) is null && query.Take("lease") is { } text ? Numbers.Read(text, 1, long.MaxValue) ?? 0 : 0;
+}

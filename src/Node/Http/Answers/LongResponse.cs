@@ -1,0 +1,18 @@
+using System.Text.Json;
+
+namespace RaftCluster.Node.Http;
+
+/// <summary>Sends a response that is built completely in memory, and may be long.</summary>
+internal static class LongResponse
+{
+    /// <summary>The JSON writer requests this much space at a time, and a buffer that lacks it would double.</summary>
+    private const int Spare = 4096;
+
+    /// <summary>
+    /// Ends a response of an estimated length. The memory is reserved in the budget before it is allocated.
+    /// </summary>
+    public static ValueTask EndAsync(Call call, Action<Utf8JsonWriter> write, long length) =>
+        call.ReserveResponseOrReject(length) is { } rejection
+            ? call.RejectAsync(rejection)
+            : call.EndJsonAsync(write, (int)Math.Min(length + Spare, 64 << 20));
+}

@@ -1,0 +1,98 @@
+using System.Globalization;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Consistency;
+
+namespace RaftCluster.Node.Http;
+
+/// <summary>
+/// Sets the headers that every response carries. Their strings are cached while their values stay the same: most
+/// responses of a busy node differ only in the revision, and many reads not even in that.
+/// </summary>
+internal sealed class ResponseHeaderWriter(string node, IClusterStatus consensus, Freshness freshness, SessionHistory history)
+{
+    private LeadershipText? _leadership;
+    private RevisionText _revision = RevisionText.Of(0, history.Current);
+
+    /// <summary>Sets the headers on a response.</summary>
+    /// <param name="headers">The response's headers.</param>
+    /// <param name="revision">The revision that the request read or created.</param>
+    /// <param name="seen">
+    /// The request's session token, if any. A response at an older revision (a local read, an error) must not move the
+    /// session backwards, so the outgoing token is never older than the incoming one.
+    /// </param>
+    /// <param name="linearizable">Whether the response was confirmed to be the newest.</param>
+    public void Set(IHeaderDictionary headers, long revision, SessionToken seen, bool linearizable)
+    {
+        var text = Of(revision);
+        headers[HeaderNames.Revision] = text.Revision;
+        headers[HeaderNames.Session] = seen.Revision > revision ? seen.ToString() : text.Session;
+        SetLeadership(headers);
+        if (linearizable)
+        {
+            headers[HeaderNames.Staleness] = "0";
+        }
+        else if (freshness.Staleness is { } staleness)
+        {
+            headers[HeaderNames.Staleness] = ((long)Math.Ceiling(staleness.TotalMilliseconds)).ToString(CultureInfo.InvariantCulture);
+        }
+    }
+
+    /// <summary>Sets the headers that identify this node, on a response that is relayed from the leader.</summary>
+    public void SetForwarded(IHeaderDictionary headers)
+    {
+        headers[HeaderNames.Node] = node;
+        headers[HeaderNames.Role] = Leadership().Role;
+    }
+
+    private void SetLeadership(IHeaderDictionary headers)
+    {
+        var leadership = Leadership();
+        headers[HeaderNames.Term] = leadership.Term;
+        headers[HeaderNames.Node] = node;
+        headers[HeaderNames.Role] = leadership.Role;
+        if (leadership.Leader is { } leader)
+        {
+            headers[HeaderNames.Leader] = leader;
+        }
+    }
+
+    private LeadershipText Leadership()
+    {
+        var leadership = consensus.Leadership;
+        var text = _leadership;
+        if (text is null || text.Of != leadership)
+        {
+            text = new LeadershipText(
+                leadership,
+                HttpCodes.Text(leadership.Role),
+                leadership.Leader?.Id,
+                leadership.Term.ToString(CultureInfo.InvariantCulture));
+            _leadership = text;
+        }
+
+        return text;
+    }
+
+    private RevisionText Of(long revision)
+    {
+        var text = _revision;
+
+        // Only before the first write can the history that tokens name still change.
+        if (text.Number != revision || revision == 0)
+        {
+            text = RevisionText.Of(revision, history.Current);
+            _revision = text;
+        }
+
+        return text;
+    }
+
+    private sealed record LeadershipText(LeadershipInfo Of, string Role, string? Leader, string Term);
+
+    private sealed record RevisionText(long Number, string Revision, string Session)
+    {
+        public static RevisionText Of(long revision, History history) =>
+            new(revision, revision.ToString(CultureInfo.InvariantCulture), history.At(revision).ToString());
+    }
+}

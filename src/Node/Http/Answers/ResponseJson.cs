@@ -1,0 +1,41 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Http.Leaderless;
+using RaftCluster.Node.Http.Leases;
+using RaftCluster.Node.Http.Locks;
+using RaftCluster.Node.Http.Sites;
+
+namespace RaftCluster.Node.Http;
+
+/// <summary>
+/// The JSON serializer context for responses that are records. The OpenAPI document derives their schemas from the same
+/// records.
+/// </summary>
+[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
+[JsonSerializable(typeof(ClusterBody))]
+[JsonSerializable(typeof(LeadershipBody))]
+[JsonSerializable(typeof(DrainedBody))]
+[JsonSerializable(typeof(NodeBody))]
+[JsonSerializable(typeof(SitesBody))]
+[JsonSerializable(typeof(CopiesBody))]
+[JsonSerializable(typeof(ComparedBody))]
+[JsonSerializable(typeof(PlacementBody))]
+[JsonSerializable(typeof(HoldersBody))]
+[JsonSerializable(typeof(PausedBody))]
+[JsonSerializable(typeof(LoadedBody))]
+[JsonSerializable(typeof(CompactedBody))]
+[JsonSerializable(typeof(LeaseStateBody))]
+[JsonSerializable(typeof(LeaseListBody))]
+[JsonSerializable(typeof(LockStateBody))]
+[JsonSerializable(typeof(LockListBody))]
+internal sealed partial class ResponseJson : JsonSerializerContext
+{
+    /// <summary>Ends a response with a record, whose strings are escaped in the same way as those of rows.</summary>
+    public static ValueTask EndAsync<T>(Call call, T body, JsonTypeInfo<T> type)
+    {
+        call.Response.ContentType = "application/json";
+        return call.EndAsync(JsonText.Write(json => JsonSerializer.Serialize(json, body, type)));
+    }
+}

@@ -1,0 +1,182 @@
+using System.Text;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Http.Access;
+using RaftCluster.Node.Http.Batches;
+using RaftCluster.Node.Http.Conflicts;
+using RaftCluster.Node.Http.Leaderless;
+using RaftCluster.Node.Http.Leases;
+using RaftCluster.Node.Http.Locks;
+using RaftCluster.Node.Http.Sites;
+using RaftCluster.Node.Http.Transactions;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Http;
+
+/// <summary>
+/// Translates each <see cref="Result"/> of the protocol-independent handlers into an HTTP status, headers and body.
+/// </summary>
+internal static class ResultResponses
+{
+    /// <summary>Writes the response for a result.</summary>
+    public static ValueTask WriteResponseAsync(Call call, Result result) => result switch
+    {
+        Result.Written written => RowResponses.WrittenAsync(call, written.Revision, written.Version, written.Lease, written.Existed),
+        Result.Transacted transacted => Transact.WriteResponseAsync(call, transacted, view: null),
+        Result.AnsweredElsewhere => default,
+        Result.Deleted deleted => RowResponses.DeletedAsync(call, deleted.Revision),
+        Result.Refused rejected => call.RejectAsync(rejected.Problem),
+        Result.Accepted accepted => WriteResponseAsync(call, accepted),
+        Result.Inserted inserted => WriteResponseAsync(call, inserted),
+        Result.RangeDeleted deleted => RowResponses.DeletedAsync(call, deleted.Revision, deleted.Count),
+        Result.Dropped dropped => OkAsync(call, dropped.Revision, $"\"deleted\":true,\"rows\":{dropped.Rows}"),
+        Result.LeaseGranted granted => WriteResponseAsync(call, granted),
+        Result.LockHeld held => WriteResponseAsync(call, held),
+        Result.LockReleased released => OkAsync(call, released.Revision, "\"released\":true"),
+        Result.Compacted compacted => CompactHistory.WriteResponseAsync(call, compacted),
+        Result.TokenMade created => WriteResponseAsync(call, created),
+        Result.Batched batched => PostBatch.WriteResponseAsync(call, batched),
+        Result.TableDefined defined => WriteTable.WriteResponseAsync(call, defined),
+        Result.TableFound found => ReadTable.WriteResponseAsync(call, found),
+        Result.TablesListed listed => ReadTables.WriteResponseAsync(call, listed),
+        Result.TokenFound found => ReadTokens.WriteResponseAsync(call, found),
+        Result.TokensListed listed => ReadTokens.WriteResponseAsync(call, listed),
+        Result.LockFound found => ReadLock.WriteResponseAsync(call, found),
+        Result.LocksListed listed => ReadLocks.WriteResponseAsync(call, listed),
+        Result.LeaseKept kept => RenewLease.WriteResponseAsync(call, kept),
+        Result.LeaseFound found => ReadLease.WriteResponseAsync(call, found),
+        Result.LeasesListed listed => ReadLeases.WriteResponseAsync(call, listed),
+        Result.MembersListed listed => ChangeMembers.WriteResponseAsync(call, listed),
+        Result.Led led => LeadershipResponse.WriteResponseAsync(call, led),
+        Result.BackupReady ready => SendBackup.WriteResponseAsync(call, ready),
+        Result.SitePageRead read => SiteFeed.WriteResponseAsync(call, read),
+        Result.SitesListed listed => SiteList.WriteResponseAsync(call, listed),
+        Result.VersionsFound found => VersionResponses.WriteResponseAsync(call, found),
+        Result.ConflictsListed listed => ConflictList.WriteResponseAsync(call, listed),
+        Result.CopyFound found => LeaderlessRowEndpoint.WriteResponseAsync(call, found),
+        Result.CopyWritten written => LeaderlessRowEndpoint.WriteResponseAsync(call, written),
+        Result.CopyRemoved removed => LeaderlessRowEndpoint.WriteResponseAsync(call, removed),
+        Result.CopyRange range => LeaderlessRowsEndpoint.WriteResponseAsync(call, range),
+        Result.CopiesListed listed => TableReplicas.WriteResponseAsync(call, listed),
+        Result.CopiesCompared compared => TableReplicas.WriteResponseAsync(call, compared),
+        Result.PlacementFound found => TablePlacement.WriteResponseAsync(call, found),
+        Result.HoldersFound found => TablePlacement.WriteResponseAsync(call, found),
+        Result.MovesPaused moves => TablePlacement.WriteResponseAsync(call, moves),
+        Result.RowsLoaded loaded => TablePlacement.WriteResponseAsync(call, loaded),
+        Result.NotLeader => RejectForwardedAsync(call),
+        Result.Redirect redirect => RedirectAsync(call, redirect.Leader),
+        Result.Abandoned => AbortAsync(call),
+        _ => RespondByFeatureAsync(call, result),
+    };
+
+    private static ValueTask RespondByFeatureAsync(Call call, Result result)
+    {
+        foreach (var feature in call.Api.Features)
+        {
+            if (feature.TryRespond(call, result) is { } response)
+            {
+                return response;
+            }
+        }
+
+        throw new InvariantException($"no answer for {result}");
+    }
+
+    /// <summary>Rejects a forwarded request. The header tells the forwarding node to find the leader again.</summary>
+    private static ValueTask RejectForwardedAsync(Call call)
+    {
+        var responded = call.RejectAsync(
+            new Problem(ProblemCode.NoLeader, $"{call.Api.Options.Node} does not lead") { Retryable = true });
+        call.Response.Headers[HeaderNames.ForwardRejected] = "true";
+        return responded;
+    }
+
+    private static ValueTask RedirectAsync(Call call, Member leader)
+    {
+        call.SetHeaders(StatusCodes.Status307TemporaryRedirect, call.Api.Store.Applied.Revision);
+        var target = call.RawTarget;
+        // A client normalizes the URL that it follows, so a key such as a/../b would address another row unless it is
+        // escaped.
+        if (PercentEncoding.Decode(call.KeyText) is { } key && Encoding.UTF8.GetString(key).Split('/').Any(MayBeNormalized))
+        {
+            var end = call.Target.Path.Length;
+            target = target[..(end - call.KeyText.Length)] + PercentEncoding.EncodeSegment(key) + target[end..];
+        }
+
+        call.Response.Headers.Location = Addresses.Format(leader.Url) + target;
+        call.Response.ContentLength = 0;
+        return default;
+    }
+
+    private static bool MayBeNormalized(string segment) =>
+        segment is "." or ".." || segment.Contains('\\', StringComparison.Ordinal);
+
+    private static ValueTask AbortAsync(Call call)
+    {
+        call.Abort();
+        return default;
+    }
+
+    private static ValueTask OkAsync(Call call, long revision, string members)
+    {
+        call.SetHeaders(StatusCodes.Status200OK, revision);
+        return call.EndJsonAsync($"{{\"revision\":{revision},{members}}}");
+    }
+
+    private static ValueTask WriteResponseAsync(Call call, Result.Inserted created)
+    {
+        // Nothing in such a key needs an escape.
+        RowResponses.SetWritten(call, created.Revision, created.Version);
+        call.Response.Headers.Location = $"/v1/tables/{created.Table}/rows/{created.Key}";
+        return call.EndJsonAsync($"{{\"revision\":{created.Revision},\"version\":{created.Version},\"key\":\"{created.Key}\"{RowResponses.Lease(created.Lease)}}}");
+    }
+
+    private static ValueTask WriteResponseAsync(Call call, Result.LeaseGranted lease)
+    {
+        call.SetHeaders(StatusCodes.Status201Created, lease.Revision);
+        call.Response.Headers.Location = $"{LeasePath.Root}{lease.Id}";
+        return call.EndJsonAsync($"{{{ExactJson.OfId("id", lease.Id)},\"ttl\":\"{LeasePath.FormatTtl(lease.TtlMs)}\",\"revision\":{lease.Revision}}}");
+    }
+
+    private static ValueTask WriteResponseAsync(Call call, Result.LockHeld held)
+    {
+        call.SetHeaders(StatusCodes.Status200OK, held.Revision);
+        return call.EndJsonAsync(json =>
+        {
+            json.WriteString("name", held.Name);
+            json.WriteString("owner", held.Owner);
+            json.WriteNumber("fence", held.Holding.Fence);
+            json.WriteNumber("lease", held.Holding.Lease);
+            json.WriteString("ttl", Duration.Format(held.Ttl));
+            json.WriteString("since", Instant.Format(held.Holding.SinceMicros));
+            json.WriteNumber("revision", held.Revision);
+        });
+    }
+
+    private static ValueTask WriteResponseAsync(Call call, Result.TokenMade created)
+    {
+        RowResponses.SetWritten(call, created.Revision, created.Version);
+        call.Response.Headers.CacheControl = "no-store";
+        return call.EndJsonAsync(json =>
+        {
+            json.WriteString("name", created.Name);
+            created.Row.WriteMembers(json);
+            json.WriteNumber("revision", created.Revision);
+            if (created.Token is not null)
+            {
+                json.WriteString("token", created.Token);
+            }
+        });
+    }
+
+    /// <summary>The write is only on the leader's disk, which the status 202 and a header report.</summary>
+    private static ValueTask WriteResponseAsync(Call call, Result.Accepted accepted)
+    {
+        call.SetHeaders(StatusCodes.Status202Accepted, call.Api.Store.Applied.Revision);
+        call.Response.Headers["Preference-Applied"] = "respond-async";
+        call.Response.Headers[HeaderNames.Durability] = "leader";
+        return call.EndJsonAsync($"{{\"accepted\":true,\"index\":{accepted.Index},\"term\":{accepted.Term}}}");
+    }
+}

@@ -1,0 +1,74 @@
+using RaftCluster.Node.Platform.Budgets;
+
+namespace RaftCluster.Node.Http;
+
+/// <summary>
+/// Sends a long response in slices, within the memory budget for responses that clients have not read yet.
+/// </summary>
+internal static class SlicedResponse
+{
+    /// <summary>
+    /// Limits the wait for memory. Clients that stop reading can hold it for very long, and a list must not hang behind
+    /// them.
+    /// </summary>
+    private static readonly TimeSpan _maxWait = TimeSpan.FromMinutes(1);
+
+    /// <summary>Sends what was written, and then waits for memory if the slice ended for lack of it.</summary>
+    /// <returns>Whether the response can continue.</returns>
+    public static async ValueTask<bool> SendAsync(Call call, ResponseSlice share)
+    {
+        share.ShrinkTo(call.Response.BodyWriter.UnflushedBytes);
+        if (!await FlushAsync(call, share.HoldsMemory))
+        {
+            return false;
+        }
+
+        share.ShrinkTo(0);
+        if (await share.WaitAsync(_maxWait, call.Api.Time, call.Aborted))
+        {
+            return true;
+        }
+
+        // Part of the response was sent, so closing the connection is the only way to signal the failure.
+        call.Abort();
+        return false;
+    }
+
+    /// <summary>Keeps the last slice's memory reserved until the client has read it.</summary>
+    public static async ValueTask EndAsync(Call call, ResponseSlice share)
+    {
+        share.ShrinkTo(call.Response.BodyWriter.UnflushedBytes);
+        if (share.HoldsMemory)
+        {
+            await FlushAsync(call, holdsMemory: true);
+        }
+    }
+
+    /// <summary>
+    /// Waits until the client has read what was written. A client that takes too long is disconnected once others lack
+    /// memory: a few dozen that stopped reading would block all long responses for an hour.
+    /// </summary>
+    /// <returns>Whether the response can continue.</returns>
+    public static async ValueTask<bool> FlushAsync(Call call, bool holdsMemory)
+    {
+        var body = call.Response.BodyWriter;
+var stall = call.Api.LongestStall;
+        var rejected = call.Api.Budgets.Responses.Rejected;
+        // With the default, that is one more second for each 64 KiB.
+        var allowedTime = stall * (1 + ((body.UnflushedBytes >> 16) / 60.0));
+        var flush = body.FlushAsync();
+        await using var timer = holdsMemory && !flush.IsCompleted
+            ? call.Api.Time.CreateTimer(_ => AbortIfContended(call, rejected), null, allowedTime, stall / 10)
+            : null;
+        return !(await flush).IsCompleted && !call.IsAborted && !call.Aborted.IsCancellationRequested;
+    }
+
+    private static void AbortIfContended(Call call, long rejectedBefore)
+    {
+        var pool = call.Api.Budgets.Responses;
+        if (pool.IsFull || pool.HasWaiters || pool.Rejected > rejectedBefore)
+        {
+            call.Abort();
+        }
+    }
+}

@@ -1,0 +1,228 @@
+using System.Buffers;
+using System.Globalization;
+using System.Text;
+using System.Text.Json;
+using Microsoft.AspNetCore.Http.Features;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Replication.Leaderless;
+
+namespace RaftCluster.Node.Http.Leaderless;
+
+/// <summary>
+/// The HTTP handlers and responses for one row of a table without a leader. They parse the request, and call
+/// <see cref="ReplicaRowRequests"/>.
+/// </summary>
+internal static class LeaderlessRowEndpoint
+{
+    /// <summary>Reads a row.</summary>
+    public static ValueTask GetAsync(Call call, Table table)
+    {
+        RowOptions options = default;
+        var allVersions = false;
+        var problem = Routes.ReadKey(call, out var key)
+            ?? (call.Query.Take("rev") is null ? null : ReplicaRejections.NoHistory())
+            ?? ReplicaOptions.OfRead(call, table, ReplicaParameters.TakeN(call), out options)
+            ?? call.Query.TakeFlag("conflicts", out allVersions)
+            ?? call.Query.RejectUnknown("conflicts");
+        return problem is not null
+            ? call.RejectAsync(problem)
+            : ReplicaRowRequests.ReadAsync(call, table, key, options, allVersions);
+    }
+
+    /// <summary>Writes a row: the body is its value.</summary>
+    public static ValueTask PutAsync(Call call, Table table) =>
+        Routes.ReadKey(call, out var key) is { } problem ? call.RejectAsync(problem) : PutAsync(call, table, key);
+
+    /// <summary>Writes a row under a key; if that is null, a key is generated.</summary>
+    public static async ValueTask PutAsync(Call call, Table table, byte[]? key)
+    {
+        RowOptions options = default;
+        long? ttl = null;
+        var isImport = false;
+        var problem = ReplicaOptions.OfWrite(call, table, ReplicaParameters.TakeN(call), out options)
+            ?? ReplicaParameters.RejectLease(call)
+            ?? (key is null ? null : call.Query.TakeFlag("import", out isImport))
+            ?? ReplicaParameters.ReadTtl(call, out ttl)
+            ?? call.Query.RejectUnknown("ttl");
+        JsonRequest? request = null;
+        if (problem is null)
+        {
+            (problem, request) = await JsonRequest.ReadAsync(
+                call, RowLimits.MaxJsonBody(call, isImport), JsonRequest.Types);
+            problem ??= RequestBody.ReserveForDefaults(call, table);
+        }
+
+        using (request)
+        {
+            if (problem is null && await OwnerForwarding.TryAsync(call, table, key, request!.Body))
+            {
+                return;
+            }
+
+            await (problem is not null
+                ? call.RejectAsync(problem)
+                : ReplicaRowRequests.PutAsync(
+                    call, table, key, request!.Json, ttl, ReplicaParameters.RetryInfoOf(call), options, isImport));
+        }
+    }
+
+    /// <summary>Removes a row.</summary>
+    public static async ValueTask DeleteAsync(Call call, Table table)
+    {
+        RowOptions options = default;
+        var problem = Routes.ReadKey(call, out var key)
+            ?? ReplicaOptions.OfWrite(call, table, ReplicaParameters.TakeN(call), out options)
+            ?? call.Query.RejectUnknown();
+        if (problem is not null)
+        {
+            await call.RejectAsync(problem);
+        }
+        else if (!await OwnerForwarding.TryAsync(call, table, key, body: default))
+        {
+            await ReplicaRowRequests.DeleteAsync(call, table, key, ReplicaParameters.RetryInfoOf(call), options);
+        }
+    }
+
+    /// <summary>Changes parts of a merged row. Without changes it moves the expiry of any row.</summary>
+    public static async ValueTask PatchAsync(Call call, Table table)
+    {
+        RowOptions options = default;
+        long? ttl = null;
+        var problem = Routes.ReadKey(call, out var key)
+            ?? ReplicaOptions.OfWrite(call, table, ReplicaParameters.TakeN(call), out options)
+            ?? ReplicaParameters.ReadTtl(call, out ttl)
+            ?? call.Query.RejectUnknown("ttl");
+        JsonRequest? request = null;
+        if (problem is null && HasBody(call))
+        {
+            (problem, request) = await JsonRequest.ReadAsync(
+                call, call.Api.Options.MaxValue, JsonRequest.PatchTypes, requiresType: true);
+            problem ??= RequestBody.ReserveForDefaults(call, table);
+        }
+
+        using (request)
+        {
+            if (problem is not null)
+            {
+                await call.RejectAsync(problem);
+            }
+            else if (request is null
+                || (ttl is not null && request.Json is { ValueKind: JsonValueKind.Object } json
+                    && json.GetPropertyCount() == 0))
+            {
+                await ReplicaRowRequests.MoveExpiryAsync(
+                    call, table, key, ttl, ReplicaParameters.RetryInfoOf(call), options);
+            }
+            else if (!await OwnerForwarding.TryAsync(call, table, key, request.Body))
+            {
+                await ReplicaRowRequests.PatchAsync(
+                    call, table, key, request.Json, ttl, ReplicaParameters.RetryInfoOf(call), options);
+            }
+        }
+    }
+
+    public static ValueTask WriteResponseAsync(Call call, Result.CopyFound result)
+    {
+        var (table, found) = result;
+        var row = found.Row;
+        if (Conditional.SetHeaders(
+            call,
+            row.Revision,
+            row.Version,
+            call.Api.Store.Applied.Revision,
+            // Concurrent writes may have the same time, and a merge may add what is older than the last write.
+            mayBeUnchanged: false))
+        {
+            return default;
+        }
+
+        var value = new RowShape(table.Definition).Apply(row.Value);
+        var headers = call.Response.Headers;
+        if (found.Versions.Count > 1)
+        {
+            headers[HeaderNames.Conflicts] = (found.Versions.Count - 1).ToString(CultureInfo.InvariantCulture);
+        }
+        else if (found.Context.Length > 0)
+        {
+            headers[HeaderNames.Context] = found.Context;
+        }
+
+        if (row.TtlMs is { } left)
+        {
+            headers[HeaderNames.Ttl] = left.ToString(CultureInfo.InvariantCulture);
+        }
+
+        headers.ContentType = "application/json";
+        headers.ContentLength = value.Length;
+        headers.XContentTypeOptions = "nosniff";
+        headers.ContentSecurityPolicy = "sandbox";
+        if (!call.IsHead)
+        {
+            call.Response.BodyWriter.Write(value.Span);
+        }
+
+        return default;
+    }
+
+    public static ValueTask WriteResponseAsync(Call call, Result.CopyWritten result)
+    {
+        var written = result.Outcome;
+        var row = written.Row;
+        var status = row.Version == 1 && !written.IsExpiryChange ? StatusCodes.Status201Created : StatusCodes.Status200OK;
+        SetHeaders(call, status, written.Replicas, written.IsEnough);
+        if (row.Conflicts > 0)
+        {
+            call.Response.Headers[HeaderNames.Conflicts] = row.Conflicts.ToString(CultureInfo.InvariantCulture);
+        }
+
+        call.Response.Headers.ETag = Call.ETag(row.Revision);
+        call.Response.Headers[HeaderNames.Version] = row.Version.ToString(CultureInfo.InvariantCulture);
+        if (written.Context is { } context)
+        {
+            call.Response.Headers[HeaderNames.Context] = context;
+        }
+
+        var key = "";
+        if (result.Key is not null)
+        {
+            // A UUID: nothing in it needs an escape.
+            call.Response.Headers.Location = $"/v1/tables/{result.Table}/rows/{result.Key}";
+            key = $",\"key\":\"{result.Key}\"";
+        }
+
+        return call.EndJsonAsync(
+            $"{{\"revision\":{row.Revision},\"version\":{row.Version}{key},\"created\":{row.Created}{Expiry(row)}{Sums(written)}}}");
+    }
+
+    public static ValueTask WriteResponseAsync(Call call, Result.CopyRemoved result)
+    {
+        var removed = result.Outcome;
+        SetHeaders(call, StatusCodes.Status200OK, removed.Replicas, removed.IsEnough);
+        return call.EndJsonAsync(
+            $"{{\"revision\":{removed.Time},\"deleted\":{(removed.RemainingVersions == 0 ? "true" : "false")}}}");
+    }
+
+    private static bool HasBody(Call call) =>
+        call.Request.ContentLength != 0
+            && call.Request.HttpContext.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody != false;
+
+    private static string Sums(RowOutcome.Written written) =>
+        written.Sums?.Where(static sum => !sum.IsEmpty).Select(
+            static sum => Encoding.ASCII.GetString(sum.Span)).ToList() is [_, ..] sums
+            ? $",\"sums\":[{string.Join(',', sums)}]"
+            : "";
+
+    private static void SetHeaders(Call call, int status, CopyCount replicas, bool isEnough)
+    {
+        call.SetHeaders(isEnough ? status : StatusCodes.Status202Accepted, call.Api.Store.Applied.Revision);
+        call.Response.Headers[HeaderNames.Copies] = string.Create(CultureInfo.InvariantCulture, $"{replicas.Acknowledged}/{replicas.Total}");
+        if (replicas.StandIns > 0 && !isEnough)
+        {
+            call.Response.Headers[HeaderNames.StandIns] = replicas.StandIns.ToString(CultureInfo.InvariantCulture);
+        }
+    }
+
+    private static string Expiry(ShownRow row) =>
+        row.Expires is { } expires ? $",\"expires\":\"{Locks.Instant.Format(expires)}\"" : "";
+}

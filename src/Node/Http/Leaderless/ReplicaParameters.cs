@@ -1,0 +1,63 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Replication.Leaderless;
+
+namespace RaftCluster.Node.Http.Leaderless;
+
+/// <summary>Reads the headers and parameters of requests for tables without a leader.</summary>
+internal static class ReplicaParameters
+{
+    /// <summary>Parses one option into <paramref name="options"/>.</summary>
+    /// <returns>The validation error; null if it is valid.</returns>
+    public static Problem? Set(ReplicaOptions options, RequestOption option, string name, string value)
+    {
+        switch (option)
+        {
+            case RequestOption.Resolve:
+                options.Resolve = value;
+                return null;
+            case RequestOption.Sloppy:
+                options.Sloppy = value is "true" or "";
+                return options.Sloppy == true || value == "false"
+                    ? null
+                    : Problem.Malformed(name, $"{name} is 'true' or 'false', not '{value}'");
+            default:
+                var count = CountOf(value);
+                (options.W, options.R) = option == RequestOption.W ? (count, options.R) : (options.W, count);
+                return count is null ? Problem.Malformed(name, $"{name} is a number of replicas, from 1 on, or 'majority' or 'all', not '{value}'") : null;
+        }
+    }
+
+    /// <summary>Reads the row's TTL: 0 for no expiry, and null if not specified.</summary>
+    /// <returns>The validation error; null if it is valid.</returns>
+    public static Problem? ReadTtl(Call call, out long? milliseconds)
+    {
+        var ttl = call.Query.Take("ttl");
+        milliseconds = ttl is null ? null : RowTtl.Read(ttl);
+        return ttl is null || milliseconds is not null
+            ? null
+            : Problem.Malformed("ttl", $"ttl is {RowTtl.Form}, not '{ttl}'");
+    }
+
+    /// <summary>Rejects a put that names a lease; null when it names none.</summary>
+    public static Problem? RejectLease(Call call) => call.Query.Take("lease") is null
+        ? null
+        : Problem.Malformed(
+            "lease", "lease applies only to tables with a leader; here a row goes by itself after ttl, as in ttl=30m");
+
+    /// <summary>What the client reports about earlier attempts; null if it reports nothing.</summary>
+    public static Repetition? RetryInfoOf(Call call) =>
+        (string?)call.Request.Headers[HeaderNames.IdempotencyRepeat] is { } text ? Repetition.Parse(text) : null;
+
+    /// <summary>
+    /// Reads the parameter <c>n</c>: the number of replicas that the client expects the table to have.
+    /// </summary>
+    public static int? TakeN(Call call) => call.Query.Take("n") is { } n ? CountOf(n) ?? 0 : null;
+
+    private static int? CountOf(string value) => value switch
+    {
+        "all" => RowOptions.All,
+        "majority" or "quorum" => RowOptions.Majority,
+        _ => (int?)Numbers.Read(value, 1, int.MaxValue),
+    };
+}

@@ -1,0 +1,12 @@
+namespace RaftCluster.Node.Platform.Configuration;
+
+/// <summary>Checks a path that a user has given for a file.</summary>
+internal static class FilePathCheck
+{
+    /// <summary>
+    /// Returns an error message if the path is a folder. The operating system would only report denied access, which
+    /// looks like a problem with permissions.
+    /// </summary>
+    /// <returns>Null if the path is not a folder.</returns>
+    public static string? Validate(string path) => Directory.Exists(path) ? $"{path} is a folder, and a file is expected" : null;
+}

@@ -1,0 +1,189 @@
+using System.Collections.Concurrent;
+using Microsoft.AspNetCore.Connections;
+using RaftCluster.Node.Platform.Budgets;
+
+namespace RaftCluster.Node.Platform.Connections;
+
+/// <summary>
+/// Limits the connections of one port to a number of slots. When all slots are taken, it closes connections that never
+/// sent a request, and then those that have been idle the longest. Busy connections are never closed; if all are busy,
+/// new ones are rejected. The newest unused connections are closed last, so that new connections do not evict each
+/// other before their first request is read.
+/// </summary>
+/// <param name="port">The port's name.</param>
+/// <param name="max">The number of slots.</param>
+/// <param name="time">The clock.</param>
+/// <param name="log">Gets a warning when all slots are taken.</param>
+internal sealed partial class ConnectionSlots(string port, int max, TimeProvider time, ILogger log)
+{
+    /// <summary>
+    /// How long a used connection must be idle before it may be closed. Until then its client may be about to send
+    /// again.
+    /// </summary>
+    private static readonly TimeSpan _minIdleTime = TimeSpan.FromSeconds(1);
+
+    private static readonly TimeSpan _retryDelay = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan _warningInterval = TimeSpan.FromMinutes(1);
+
+    private readonly ConcurrentDictionary<TrackedConnection, byte> _connections = new();
+    private readonly Lock _gate = new();
+    private int _taken;
+    private int _closing;
+    private long _closed;
+    private long _rejected;
+    private long _lastWarningAt;
+
+    /// <summary>Completed when a connection leaves, to wake the caller that waits for a slot.</summary>
+    private TaskCompletionSource? _slotFreed;
+
+    /// <summary>The port's name.</summary>
+    public string Port => port;
+
+    /// <summary>The number of slots.</summary>
+    public int Max => max;
+
+    /// <summary>The budget that each connection reserves its memory from; null for none.</summary>
+    public MemoryBudget? Memory { get; init; }
+
+    /// <summary>The budget for the bytes that no request has read; null for none.</summary>
+    public MemoryBudget? UnreadInput { get; init; }
+
+    /// <summary>The budget for TLS handshakes; null where the number of slots bounds them.</summary>
+    public MemoryBudget? Handshakes { get; init; }
+
+    /// <summary>
+    /// With more connections than this, busy ones count against their callers' shares. Below it, requests skip that and
+    /// its lock.
+    /// </summary>
+    public long CrowdThreshold { get; init; } = long.MaxValue;
+
+    /// <summary>How many slots are taken.</summary>
+    public int Taken => Volatile.Read(ref _taken);
+
+    /// <summary>How many connections were closed to free a slot.</summary>
+    public long Closed => Volatile.Read(ref _closed);
+
+    /// <summary>How many were rejected.</summary>
+    public long Rejected => Volatile.Read(ref _rejected);
+
+    /// <summary>
+    /// Gives a connection a slot. Calls must not overlap. If other connections must be closed first, it waits until
+    /// they are, because a closing connection is still an open file.
+    /// </summary>
+    /// <returns>Null if no slot could be freed and the connection was rejected.</returns>
+    public async ValueTask<TrackedConnection?> AcquireAsync(ConnectionContext connection)
+    {
+        var memory = Memory?.Open();
+        while (!TryReserve(memory))
+        {
+            WarnFull();
+            var slotFreed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            Volatile.Write(ref _slotFreed, slotFreed);
+            // Try again, because a connection may have left before the signal was published.
+            if (TryReserve(memory))
+            {
+                break;
+            }
+
+            var hasUnused = CloseIdleConnections();
+            if (Volatile.Read(ref _closing) == 0)
+            {
+                if (TryReserve(memory))
+                {
+                    break;
+                }
+
+                if (hasUnused)
+                {
+                    // Within a second, each unused connection is either used or can be closed.
+                    await Task.Delay(_retryDelay, time);
+                    continue;
+                }
+
+                Interlocked.Increment(ref _rejected);
+                connection.Abort(new ConnectionAbortedException("the node has reached its connection limit"));
+                await connection.DisposeAsync();
+                return null;
+            }
+
+            await slotFreed.Task;
+        }
+
+        var tracked = new TrackedConnection(connection, this, time, memory)
+        {
+            Input = UnreadInput?.Open(connection.ConnectionId),
+        };
+        connection.Features.Set(tracked);
+        Interlocked.Increment(ref _taken);
+        _connections[tracked] = 0;
+        return tracked;
+    }
+
+    /// <summary>Frees the slot of a connection whose socket has been closed.</summary>
+    public void Release(TrackedConnection connection)
+    {
+        lock (_gate)
+        {
+            if (!_connections.TryRemove(connection, out _))
+            {
+                return;
+            }
+
+            _closing -= connection.IsClosing ? 1 : 0;
+        }
+
+        Interlocked.Decrement(ref _taken);
+        Volatile.Read(ref _slotFreed)?.TrySetResult();
+    }
+
+    private bool TryReserve(Reservation? memory) =>
+        Taken < max && memory?.TryResize(NodeBudgets.ConnectionBytes) != false;
+
+    /// <summary>
+    /// Closes idle connections, several at a time, because finding them takes longer than closing them.
+    /// </summary>
+    /// <returns>Whether there are unused connections, which can be closed now or soon.</returns>
+    private bool CloseIdleConnections()
+    {
+        var idle = _connections.Keys.Where(tracked => !tracked.IsClosing && !tracked.IsBusy).OrderBy(tracked => tracked.IdleSince).ToList();
+        var unused = idle.FindAll(tracked => !tracked.WasUsed);
+        var newest = max / 8;
+        var longIdle = idle.Where(tracked => time.GetElapsedTime(tracked.IdleSince) >= _minIdleTime);
+        var closing = unused.SkipLast(newest)
+            .Union(longIdle.OrderByDescending(tracked => tracked.WasUsed))
+            .Take(Math.Max(0, 1 + (max / 64) - Volatile.Read(ref _closing)))
+            .ToList();
+        foreach (var tracked in closing)
+        {
+            lock (_gate)
+            {
+                if (!_connections.ContainsKey(tracked))
+                {
+                    // It has closed by itself meanwhile.
+                    continue;
+                }
+
+                tracked.IsClosing = true;
+                _closing++;
+            }
+
+            Interlocked.Increment(ref _closed);
+            tracked.Abort(new ConnectionAbortedException("closed while idle, to make room for others"));
+        }
+
+        return unused.Count > 0;
+    }
+
+    private void WarnFull()
+    {
+        var now = time.GetTimestamp();
+        if (_lastWarningAt == 0 || time.GetElapsedTime(_lastWarningAt, now) >= _warningInterval)
+        {
+            _lastWarningAt = now;
+            LogFull(log, port, Taken);
+        }
+    }
+
+    [LoggerMessage(1, LogLevel.Warning, "all {Most} connection slots at the {Port} port are taken: idle connections are closed for new ones, and new ones rejected when none is idle")]
+    private static partial void LogFull(ILogger log, string port, int most);
+}

@@ -1,0 +1,74 @@
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
+using RaftCluster.Node.Platform.Budgets;
+
+namespace RaftCluster.Node.Platform.Connections;
+
+/// <summary>
+/// Charges the TLS handshakes of a port to a pool. OpenSSL allocates the length that a message announces, so a client
+/// that sends a few bytes can make each handshake take its maximum.
+/// </summary>
+/// <param name="pool">The pool. A handshake waits for it before its first byte is read.</param>
+/// <param name="time">The clock.</param>
+internal sealed class HandshakeLimiter(MemoryBudget pool, TimeProvider time)
+{
+    /// <summary>The memory charged for one handshake: its longest message, and the buffers around it.</summary>
+    public const int Cost = 192 << 10;
+
+    /// <summary>
+    /// While handshakes wait for memory, those older than this are closed. That includes the waiting ones, or a queue
+    /// of stalled handshakes would keep honest clients out for much longer.
+    /// </summary>
+    private static readonly TimeSpan _maximumWhileCrowded = TimeSpan.FromSeconds(4);
+
+    /// <summary>Creates the middleware that runs after TLS and releases the reservation.</summary>
+    public static ConnectionDelegate After(ConnectionDelegate next) => connection =>
+    {
+        connection.Features.Get<Handshake>()?.Finish();
+        return next(connection);
+    };
+
+    /// <summary>Creates the middleware that runs before TLS and reserves the memory.</summary>
+    public ConnectionDelegate Before(ConnectionDelegate next) => connection => RunAsync(connection, next);
+
+    private async Task RunAsync(ConnectionContext connection, ConnectionDelegate next)
+    {
+        using var memory = pool.Open();
+        var handshake = new Handshake(memory);
+        var startedAt = time.GetTimestamp();
+        connection.Features.Set(handshake);
+        connection.Features.Get<IConnectionHeartbeatFeature>()?.OnHeartbeat(_ => CloseIfStalled(), connection);
+        try
+        {
+            await memory.ResizeAsync(Cost, connection.ConnectionClosed);
+        }
+        catch (OperationCanceledException)
+        {
+            // The connection is closed, so there is nobody to report to.
+            return;
+        }
+
+        await next(connection);
+
+        void CloseIfStalled()
+        {
+            if (!handshake.IsFinished && pool.HasWaiters && time.GetElapsedTime(startedAt) >= _maximumWhileCrowded)
+            {
+                connection.Abort(new ConnectionAbortedException("its handshake is slow, and others wait for theirs"));
+            }
+        }
+    }
+
+    private sealed class Handshake(Reservation memory)
+    {
+        private volatile bool _isFinished;
+
+        public bool IsFinished => _isFinished;
+
+        public void Finish()
+        {
+            _isFinished = true;
+            memory.Dispose();
+        }
+    }
+}

@@ -1,0 +1,178 @@
+using System.IO.Pipelines;
+using System.Net;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Http.Features;
+using RaftCluster.Node.Platform.Budgets;
+
+namespace RaftCluster.Node.Platform.Connections;
+
+/// <summary>
+/// Wraps a connection that occupies one of a port's slots until it is disposed. It tracks the requests in progress, so
+/// that <see cref="ConnectionSlots"/> can find idle connections, and owns the connection's reservations.
+/// </summary>
+/// <param name="connection">The connection.</param>
+/// <param name="portSlots">The slots of its port.</param>
+/// <param name="time">The clock.</param>
+/// <param name="memory">Its reservation in the pool of connections; null at the port for peers.</param>
+internal sealed class TrackedConnection(
+    ConnectionContext connection, ConnectionSlots portSlots, TimeProvider time, Reservation? memory) : ConnectionContext
+{
+    private readonly RequestSlots _slots = new();
+    private int _activeRequests;
+    private int _isTrimRegistered;
+    private long _idleSince = time.GetTimestamp();
+
+    /// <summary>The budgets that it is charged to.</summary>
+    public ConnectionCharges Charges { get; } = new(memory);
+
+    /// <summary>
+    /// How many requests have started on it. HTTP/2 requests that start concurrently may count as one.
+    /// </summary>
+    public long Requests { get; private set; }
+
+    /// <summary>Whether it has had a request yet.</summary>
+    public bool WasUsed => Requests > 0;
+
+    /// <summary>Its reservation for what it has received and no request has read; null at the port for peers.</summary>
+    public Reservation? Input { get; init; }
+
+    /// <summary>Counts those bytes in HTTP/2; null in HTTP/1.1.</summary>
+    public UnreadBytes? Unread { get; private set; }
+
+    /// <summary>Whether a request is in progress on it.</summary>
+    public bool IsBusy => Volatile.Read(ref _activeRequests) > 0;
+
+    /// <summary>Whether it is being closed to free its slot.</summary>
+    public bool IsClosing { get; set; }
+
+    /// <summary>Whether it has more short requests than it has reserved memory for.</summary>
+    public bool LacksSlots => ShortRequests > _slots.Count;
+
+    /// <summary>Whether the port is crowded, and this connection counts against no caller's share yet.</summary>
+    public bool LacksOwner => portSlots.Taken > portSlots.CrowdThreshold && !Charges.CoversShortRequests;
+
+    private int ShortRequests => Volatile.Read(ref _activeRequests) - Charges.Streams;
+
+    /// <summary>The timestamp at which its last request ended, or at which it was accepted.</summary>
+    public long IdleSince => Volatile.Read(ref _idleSince);
+
+    /// <inheritdoc/>
+    public override string ConnectionId
+    {
+        get => connection.ConnectionId;
+        set => connection.ConnectionId = value;
+    }
+
+    /// <inheritdoc/>
+    public override IFeatureCollection Features => connection.Features;
+
+    /// <inheritdoc/>
+    public override IDictionary<object, object?> Items
+    {
+        get => connection.Items;
+        set => connection.Items = value;
+    }
+
+    /// <inheritdoc/>
+    public override IDuplexPipe Transport
+    {
+        get => connection.Transport;
+        set => connection.Transport = value;
+    }
+
+    /// <inheritdoc/>
+    public override CancellationToken ConnectionClosed
+    {
+        get => connection.ConnectionClosed;
+        set => connection.ConnectionClosed = value;
+    }
+
+    /// <inheritdoc/>
+    public override EndPoint? LocalEndPoint
+    {
+        get => connection.LocalEndPoint;
+        set => connection.LocalEndPoint = value;
+    }
+
+    /// <inheritdoc/>
+    public override EndPoint? RemoteEndPoint
+    {
+        get => connection.RemoteEndPoint;
+        set => connection.RemoteEndPoint = value;
+    }
+
+    /// <summary>
+    /// Starts counting its unread bytes per request. A connection that waits for memory retries every second.
+    /// </summary>
+    public UnreadBytes CountUnread()
+    {
+        var unread = new UnreadBytes(Input!);
+        Features.Get<IConnectionHeartbeatFeature>()?.OnHeartbeat(_ => unread.Wake(), this);
+        return Unread = unread;
+    }
+
+    /// <summary>
+    /// Marks the start of a request. The connection is not closed for a new one until <see cref="End"/> is called.
+    /// </summary>
+    public void Begin()
+    {
+        Interlocked.Increment(ref _activeRequests);
+        Requests++;
+    }
+
+    /// <summary>Marks the end of a request.</summary>
+    public void End()
+    {
+        Volatile.Write(ref _idleSince, time.GetTimestamp());
+        Interlocked.Decrement(ref _activeRequests);
+        ReleaseOwnerIfIdle();
+    }
+
+    /// <summary>
+    /// Reserves memory for all of its short requests. Memory that is no longer needed is released every second.
+    /// </summary>
+    public bool TryCoverRequests(MemoryBudget pool, string owner)
+    {
+        if (Interlocked.Exchange(ref _isTrimRegistered, 1) == 0)
+        {
+            Features.Get<IConnectionHeartbeatFeature>()?.OnHeartbeat(_ => _slots.Trim(ShortRequests), this);
+        }
+
+        return _slots.TryCover(ShortRequests, pool, owner);
+    }
+
+    /// <summary>
+    /// Releases the charge for its short requests if none is left, which also happens when one becomes a stream.
+    /// </summary>
+    public void ReleaseOwnerIfIdle()
+    {
+        if (Charges.CoversShortRequests && ShortRequests <= 0)
+        {
+            Charges.EndShortRequests();
+        }
+    }
+
+    /// <inheritdoc/>
+    public override void Abort(ConnectionAbortedException abortReason) => connection.Abort(abortReason);
+
+    /// <inheritdoc/>
+    public override void Abort() => connection.Abort();
+
+    /// <inheritdoc/>
+    public override async ValueTask DisposeAsync()
+    {
+        try
+        {
+            await connection.DisposeAsync();
+        }
+        finally
+        {
+            _slots.Trim(requests: 0);
+            Charges.Dispose();
+            Input?.Dispose();
+            portSlots.Release(this);
+            await base.DisposeAsync();
+        }
+    }
+}

@@ -1,0 +1,216 @@
+using System.Text;
+using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine.Copies;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>What a member reports about its disk: <c>id:u64, weight:i32, low:u8, zone</c>.</summary>
+/// <param name="Id">The id of its replica.</param>
+/// <param name="Weight">The weight that it was started with.</param>
+/// <param name="IsLow">Whether the disk is below its reserve.</param>
+/// <param name="Zone">The zone that it was started with.</param>
+internal sealed record DiskReply(ulong Id, int Weight, bool IsLow, string Zone)
+{
+    /// <summary>Reads a response.</summary>
+    public static DiskReply Of(CopyAnswer response) => new(
+        BitConverter.ToUInt64(response.Record.Span),
+        BitConverter.ToInt32(response.Record.Span[8..]),
+        response.Record.Span[12] == 1,
+        Encoding.UTF8.GetString(response.Record.Span[13..]));
+
+    /// <summary>Writes the response.</summary>
+    public CopyAnswer ToResponse() => CopyAnswer.WithRecord((byte[])
+    [
+        .. BitConverter.GetBytes(Id), .. BitConverter.GetBytes(Weight), IsLow ? (byte)1 : (byte)0,
+        .. Encoding.UTF8.GetBytes(Zone),
+    ]);
+}
+
+/// <summary>A member that can't accept rows now, and why.</summary>
+internal sealed record Obstacle(string Node, string Why);
+
+/// <summary>
+/// Polls the members for the state of their disks, mostly on the leader, and remembers which respond. Partition
+/// placement is planned from this. Thread-safe.
+/// </summary>
+internal sealed class DiskMonitor(CopyParts services, ReplicaServer server)
+{
+    /// <summary>A member that takes longer to respond is reported as silent.</summary>
+    public static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(1);
+
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(400);
+
+    /// <summary>
+    /// A response is stale after this long, because this node may not have been the leader in between.
+    /// </summary>
+    private static readonly TimeSpan _staleAfter = TimeSpan.FromSeconds(10);
+
+    private readonly Lock _gate = new();
+    private readonly Dictionary<string, Member> _members = new(StringComparer.Ordinal);
+
+    /// <summary>How many partitions each disk may fetch at a time.</summary>
+    public MoveLimits Allowances { get; } = new(services.Time);
+
+    /// <summary>Polls the members that were not polled a moment ago.</summary>
+    /// <param name="isUrgent">Whether to poll those too.</param>
+    /// <returns>Completes when all have responded or failed.</returns>
+    public Task RefreshAsync(bool isUrgent = false)
+    {
+        lock (_gate)
+        {
+            var all = services.Gossip.Members;
+            foreach (var gone in _members.Keys.Except(all).ToList())
+            {
+                _members.Remove(gone);
+            }
+
+            foreach (var node in all)
+            {
+                if (!_members.TryGetValue(node, out var member) || Age(member.PolledAt) > _staleAfter)
+                {
+                    _members[node] = member = new Member { RespondedAt = services.Time.GetTimestamp() };
+                }
+
+                if (member.Poll.IsCompleted && (isUrgent || member.PolledAt == 0 || Age(member.PolledAt) >= _pollInterval))
+                {
+                    member.PolledAt = services.Time.GetTimestamp();
+                    member.Poll = BackgroundTasks.QueueJobAsync("disk survey", () => PollAsync(node, member));
+                }
+            }
+
+            return Task.WhenAll(_members.Values.Select(member => member.Poll));
+        }
+    }
+
+    /// <summary>A member's last response; null if its last poll failed or is stale.</summary>
+    public DiskReply? Of(string node)
+    {
+        lock (_gate)
+        {
+            return _members.GetValueOrDefault(node) is { } member && Age(member.RespondedAt) < _staleAfter ? member.Reply : null;
+        }
+    }
+
+    /// <summary>Whether a disk has responded.</summary>
+    public bool IsResponding(Disk disk) => Of(disk.Node)?.Id == disk.Id;
+
+    /// <summary>The time since a member last responded.</summary>
+    public TimeSpan SilenceOf(string node)
+    {
+        lock (_gate)
+        {
+            return _members.TryGetValue(node, out var member) ? Age(member.RespondedAt) : TimeSpan.Zero;
+        }
+    }
+
+    /// <summary>The members that did not respond lately, or whose disks are low.</summary>
+    public List<Obstacle> Obstacles()
+    {
+        var found = new List<Obstacle>();
+        lock (_gate)
+        {
+            foreach (var (node, member) in _members.Where(one => Age(one.Value.PolledAt) < _staleAfter))
+            {
+                if (member.HasFailed || (!member.Poll.IsCompleted && Age(member.PolledAt) >= ResponseTimeout))
+                {
+                    found.Add(new Obstacle(node, $"{node} does not respond: start it, or remove it"));
+                }
+                else if (member.Reply is { IsLow: true })
+                {
+                    found.Add(new Obstacle(node, $"the disk of {node} is low, so it accepts no rows: give it more space"));
+                }
+            }
+        }
+
+        return [.. found.OrderBy(obstacle => obstacle.Node, StringComparer.Ordinal)];
+    }
+
+    /// <summary>
+    /// Updates placement settings with the current members. The zone and weight that a member reports apply only until
+    /// the settings have their own.
+    /// </summary>
+    public PlacementSettings Update(PlacementSettings settings)
+    {
+        var all = services.Gossip.Members;
+        if (!AwaitsMembers(settings))
+        {
+            settings = settings with { Members = settings.Members.RemoveRange(settings.Members.Keys.Except(all)) };
+        }
+
+        var recordsFull = services.Layouts.Rows.StateVersion >= MemberPlace.MinStateVersionForFull;
+        foreach (var node in all)
+        {
+            if (Of(node) is { } reported)
+            {
+                // A member that was leaving and has another disk was removed and added again.
+                var before = settings.Of(node);
+                before = before.IsLeaving && before.Disk != reported.Id && before.Disk != 0 ? new MemberPlace() : before;
+                settings = settings.With(
+                    node,
+                    before with
+                    {
+                        Disk = reported.Id,
+                        Zone = before.Zone ?? reported.Zone,
+                        Weight = before.Weight ?? reported.Weight,
+                        IsFull = recordsFull && Allowances.IsFull(new Disk(node, reported.Id)),
+                    });
+            }
+        }
+
+        return settings;
+    }
+
+    /// <summary>The members as input for a plan. Those that respond and have free space accept partitions.</summary>
+    public List<Candidate> Candidates(PlacementSettings settings) =>
+    [
+        .. services.Gossip.Members.Select(settings.CandidateOf)
+            .Select(member => member with { AcceptsPartitions = AcceptsPartitions(member.Disk) }),
+    ];
+
+    private bool AcceptsPartitions(Disk disk) => Of(disk.Node) is { IsLow: false } && IsResponding(disk) && !Allowances.IsFull(disk);
+
+    /// <summary>
+    /// Whether absent members must stay in the settings: after a recovery they rejoin, and must keep their zones and
+    /// weights.
+    /// </summary>
+    private bool AwaitsMembers(PlacementSettings settings) => settings.ResumedIn < services.Options.Epoch
+        && services.Tables.Placed.Any(
+            table => services.Layouts.Of(table.Created) is { } layout && settings.AwaitsResume(layout, services.Options.Epoch));
+
+    private TimeSpan Age(long timestamp) => services.Time.GetElapsedTime(timestamp);
+
+    private async Task PollAsync(string node, Member member)
+    {
+        // One request per table brings back its newest layout: after a recovery, a disk may be ahead of the log.
+        var requests = services.Tables.Placed.Select(table => StorageKeys.Partition(table.Created, 0)).DefaultIfEmpty()
+            .Select(partition => CopyRequest.ForTable(ReplicaRequestKind.Disk, partition));
+        try
+        {
+            var responses = await server.RequestAsync(node, requests, CancellationToken.None, PeerChannel.CopyReads)
+                .ConfigureAwait(false);
+            lock (_gate)
+            {
+                member.Reply = responses is null ? null : DiskReply.Of(responses[0]);
+                member.HasFailed = responses is null;
+                member.RespondedAt = responses is null ? member.RespondedAt : services.Time.GetTimestamp();
+            }
+        }
+        catch (ObjectDisposedException)
+        {
+            // The node is stopping.
+        }
+    }
+
+    private sealed class Member
+    {
+        public Task Poll { get; set; } = Task.CompletedTask;
+
+        public long PolledAt { get; set; }
+
+        public long RespondedAt { get; set; }
+
+        public DiskReply? Reply { get; set; }
+
+        public bool HasFailed { get; set; }
+    }
+}

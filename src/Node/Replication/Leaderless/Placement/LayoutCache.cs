@@ -1,0 +1,209 @@
+using System.Collections.Concurrent;
+using RaftCluster.Node.Core.Routing;
+using RaftCluster.StateMachine.Copies;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// Caches the newest layout of each placed table (which disks own which partitions), from this node's Raft log, its
+/// disk and the responses of other replicas. A node whose log is behind learns of a move from the first replica that
+/// knows of it, so requests need no leader. Thread-safe.
+/// </summary>
+internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaManager local)
+{
+    private static readonly HolderSet _emptySet = new(0, [], -1, 0) { Disks = [] };
+
+    private readonly Lock _gate = new();
+    private readonly ConcurrentDictionary<long, CachedLayout> _known = new();
+    private volatile PlacementSettings _settings = PlacementSettings.None;
+    private long _version = -1;
+
+    /// <summary>The placement rows in the state machine.</summary>
+    public PlacementRows Rows => rows;
+
+    /// <summary>This node's disk.</summary>
+    public Disk LocalDisk => new(node, local.Open().Origin);
+
+    /// <summary>The settings, as this node has applied them.</summary>
+    public PlacementSettings Settings
+    {
+        get
+        {
+            FollowLog();
+            return _settings;
+        }
+    }
+
+    /// <summary>The layout of a table, by the revision that created it; null when this node knows none.</summary>
+    public TableLayout? Of(long table) => Find(table)?.Layout;
+
+    /// <summary>The replica set of a placed partition; empty when its table is dropped.</summary>
+    public HolderSet ReplicasOf(long partition) =>
+        Find(StorageKeys.TableOf(partition)) is { } known && StorageKeys.NumberOf(partition) is var at && at < known.Sets.Length
+            ? known.Sets[at] ??= known.Layout.Partitions[at].ToReplicaSet(LocalDisk)
+            : _emptySet;
+
+    /// <summary>
+    /// Builds the request that makes another replica store this node's layout and finish its pending writes.
+    /// </summary>
+    public CopyRequest FenceRequest(long table) =>
+        new(ReplicaRequestKind.Fence, StorageKeys.Of(StorageKeys.Partition(table, 0), []), 0, Find(table)?.Encoded);
+
+    /// <summary>Adopts a layout if it is newer.</summary>
+    public void Learn(long table, ReadOnlySpan<byte> encoded)
+    {
+        lock (_gate)
+        {
+            if (!_known.ContainsKey(table) && local.Open().LayoutOf(table) is { } stored)
+            {
+                _known[table] = new CachedLayout(TableLayout.Read(stored), stored) { IsPersisted = true };
+            }
+
+            var known = _known.GetValueOrDefault(table);
+            if (!encoded.IsEmpty && !encoded.SequenceEqual(known?.Encoded)
+                && TableLayout.Read(encoded) is var received && received.Version > (known?.Layout.Version ?? 0))
+            {
+                local.Attempts.ResetHorizon();
+                _known[table] = new CachedLayout(received, encoded.ToArray());
+            }
+        }
+    }
+
+    /// <summary>Completes when a table's layout is on disk, so that this node never reports an older one.</summary>
+    public async ValueTask PersistAsync(long table)
+    {
+#if CHAOS
+        if (StateMachine.Mutant.Is(StateMachine.PlacementMutants.FenceInMemory))
+        {
+            return;
+        }
+#endif
+        if (Find(table) is { IsPersisted: false } known)
+        {
+            await local.Open().StoreLayoutAsync(table, () => _known.GetValueOrDefault(table, known).Encoded)
+                .ConfigureAwait(false);
+            known.IsPersisted = true;
+        }
+    }
+
+    /// <summary>Clears the cache, because this node's disk has another id or other tables.</summary>
+    public void Reset()
+    {
+        lock (_gate)
+        {
+            _known.Clear();
+            Volatile.Write(ref _version, -1);
+        }
+    }
+
+    /// <summary>Forgets the layouts of dropped tables.</summary>
+    public void Prune(TableRouter tables)
+    {
+        foreach (var table in _known.Keys.Where(tables.IsGone))
+        {
+            _known.TryRemove(table, out _);
+        }
+    }
+
+    /// <summary>Adds a layout request for each placed table that a frame's requests refer to.</summary>
+    public void AddLayoutRequests(List<CopyRequest> requests)
+    {
+        HashSet<long>? tables = null;
+        for (var (at, count) = (0, requests.Count); at < count; at++)
+        {
+            var partition = StorageKeys.PartitionOf(requests[at].StorageKey);
+            if (StorageKeys.IsPlaced(partition) && StorageKeys.TableOf(partition) is var table && (tables ??= []).Add(table))
+            {
+                var known = (ulong)(Of(table)?.Version ?? 0);
+                requests.Add(CopyRequest.ForTable(ReplicaRequestKind.Layout, partition) with { Known = known });
+            }
+        }
+    }
+
+    /// <summary>Serves a layout request: <c>disk:u64, [the layout, if it is newer]</c>.</summary>
+    public CopyAnswer Respond(in CopyRequest request)
+    {
+        var known = Find(StorageKeys.TableOf(request.StorageKey));
+        var newer = known?.Layout.Version > (long)request.Known ? known.Encoded : [];
+#if CHAOS
+        newer = StateMachine.Mutant.Is(StateMachine.PlacementMutants.IgnoreNewerStep) ? [] : newer;
+#endif
+        return CopyAnswer.WithRecord((byte[])[.. BitConverter.GetBytes(LocalDisk.Id), .. newer]);
+    }
+
+    /// <summary>
+    /// Processes the responses to the added layout requests, and tags the other responses with the disk that sent them.
+    /// </summary>
+    /// <param name="requests">All requests of the frame.</param>
+    /// <param name="responses">Their responses.</param>
+    /// <param name="first">The index of the first added request.</param>
+    public void ReceiveLayouts(List<CopyRequest> requests, CopyAnswer[] responses, int first)
+    {
+        if (first == requests.Count)
+        {
+            return;
+        }
+
+        for (var at = first; at < requests.Count; at++)
+        {
+            if (responses[at].Record.Length > sizeof(ulong))
+            {
+                Learn(StorageKeys.TableOf(requests[at].StorageKey), responses[at].Record.Span[sizeof(ulong)..]);
+            }
+        }
+
+        var disk = BitConverter.ToUInt64(responses[first].Record.Span);
+        for (var at = 0; at < first; at++)
+        {
+            responses[at] = responses[at] with { Disk = disk };
+        }
+    }
+
+    private CachedLayout? Find(long table)
+    {
+        FollowLog();
+        if (_known.TryGetValue(table, out var known))
+        {
+            return known;
+        }
+
+        // The store exposes a new table a moment before it raises its version.
+        ReadLog();
+        Learn(table, default);
+        return _known.GetValueOrDefault(table);
+    }
+
+    private void FollowLog()
+    {
+        if (Volatile.Read(ref _version) != rows.Version)
+        {
+            ReadLog();
+        }
+    }
+
+    private void ReadLog()
+    {
+        lock (_gate)
+        {
+            var version = rows.Version;
+            _settings = rows.ReadSettings();
+            foreach (var row in rows.ReadLayouts().Where(row => row.Table > 0))
+            {
+                Learn(row.Table, row.Value);
+            }
+
+            Volatile.Write(ref _version, version);
+        }
+    }
+
+    private sealed class CachedLayout(TableLayout layout, byte[] encoded)
+    {
+        public TableLayout Layout => layout;
+
+        public byte[] Encoded => encoded;
+
+        public HolderSet?[] Sets { get; } = new HolderSet?[layout.Partitions.Length];
+
+        public bool IsPersisted { get; set; }
+    }
+}

@@ -1,0 +1,85 @@
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// Limits the concurrent partition moves to each disk, on the leader, to find out how much fits on a disk that is too
+/// small for its share. Moves that make a disk low are cancelled, and it then gets a quarter as many at a time. If a
+/// single move makes it low, it counts as full: it keeps what it has, and gets nothing for a while. Thread-safe.
+/// </summary>
+internal sealed class MoveLimits(TimeProvider time)
+{
+    /// <summary>
+    /// How many moves of a table may be pending for one disk. They start and finish in batches, because each commit
+    /// costs a sync.
+    /// </summary>
+    public const int Maximum = 32;
+
+    /// <summary>The time for a disk to drop the rows of its cancelled moves.</summary>
+    private static readonly TimeSpan _pause = TimeSpan.FromSeconds(3);
+
+    private static readonly TimeSpan _firstBackoff = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan _maxBackoff = TimeSpan.FromDays(1);
+
+    private readonly Lock _gate = new();
+    private readonly Dictionary<Disk, Limit> _limits = [];
+
+    /// <summary>How many moves of a table may be pending for a disk now.</summary>
+    public int Of(Disk disk) => Find(disk) switch
+    {
+        null => Maximum,
+        { } limit when IsBackingOff(limit) => 0,
+        { } limit => limit.Moves,
+    };
+
+    /// <summary>Whether not even one more partition fitted on a disk recently.</summary>
+    public bool IsFull(Disk disk) => Find(disk) is { } limit && limit.Backoff >= _firstBackoff && IsBackingOff(limit);
+
+    /// <summary>Records that moves to a disk are cancelled because it is low.</summary>
+    public void ReportOverflow(Disk disk, int moves)
+    {
+        lock (_gate)
+        {
+            // Each table reports the same overflow, and does so again until its layout is committed.
+            var before = Find(disk);
+            if (before is not null && IsBackingOff(before))
+            {
+                return;
+            }
+
+            var backoff = _pause;
+            if (before is { Moves: 1 })
+            {
+                backoff = TimeSpan.FromTicks(Math.Clamp(2 * before.Backoff.Ticks, _firstBackoff.Ticks, _maxBackoff.Ticks));
+            }
+
+            _limits[disk] = new Limit(Math.Max(1, moves / 4), time.GetTimestamp(), backoff);
+        }
+    }
+
+    /// <summary>Forgets all limits, because an operator has freed space.</summary>
+    public void Reset()
+    {
+        lock (_gate)
+        {
+            _limits.Clear();
+        }
+    }
+
+    private bool IsBackingOff(Limit limit) => time.GetElapsedTime(limit.Since) < limit.Backoff;
+
+    /// <summary>A limit expires when the disk has not overflowed for a while after its backoff.</summary>
+    private Limit? Find(Disk disk)
+    {
+        lock (_gate)
+        {
+            if (_limits.TryGetValue(disk, out var limit) && time.GetElapsedTime(limit.Since) > limit.Backoff + _firstBackoff)
+            {
+                _limits.Remove(disk);
+                return null;
+            }
+
+            return limit;
+        }
+    }
+
+    private sealed record Limit(int Moves, long Since, TimeSpan Backoff);
+}

@@ -1,0 +1,73 @@
+using System.Numerics;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// Counts the responses of the replicas in one phase of a request. Its task completes when the quorum is reached, or no
+/// more responses are expected. Sets of replicas are bit masks.
+/// </summary>
+/// <param name="quorum">The quorum that is required.</param>
+/// <param name="awaited">
+/// The index of a replica that is waited for even when enough others have responded; -1 for none.
+/// </param>
+internal abstract class QuorumRound(Quorum quorum, int awaited = -1) : TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously), IReplicaWaiter
+{
+    // One bit for each replica: a cluster has at most 64 members.
+    private ulong _ended;
+    private ulong _down;
+    private ulong _succeeded;
+
+    /// <summary>The replicas that have succeeded.</summary>
+    public ulong Succeeded => Volatile.Read(ref _succeeded);
+
+    /// <summary>The replicas that have failed, or that seem down to a sloppy request.</summary>
+    public ulong Unreachable => (Volatile.Read(ref _ended) | Volatile.Read(ref _down)) & ~Succeeded;
+
+    /// <summary>The quorum that is required.</summary>
+    protected Quorum Quorum => quorum;
+
+    /// <inheritdoc/>
+    public abstract void OnResponse(int replicaIndex, CopyAnswer? response);
+
+    /// <inheritdoc/>
+    public virtual void OnDelay(int replicaIndex, bool isDown)
+    {
+        if (isDown && quorum.IsSloppy)
+        {
+            Interlocked.Or(ref _down, 1ul << replicaIndex);
+            CompleteIfFinished();
+        }
+    }
+
+    /// <summary>Makes a token end the wait. The requests continue.</summary>
+    public CancellationTokenRegistration EndWith(CancellationToken cancellation) =>
+        Task.IsCompleted ? default : cancellation.UnsafeRegister(static round => ((QuorumRound)round!).TrySetResult(), this);
+
+    /// <summary>Counts a replica's response. Each replica must be counted only once.</summary>
+    /// <returns>How many have succeeded, including this one; 0 if this one has failed.</returns>
+    protected int Count(int replicaIndex, bool isSuccess)
+    {
+        var succeeded = isSuccess ? BitOperations.PopCount(Interlocked.Or(ref _succeeded, 1ul << replicaIndex)) + 1 : 0;
+        var endedBefore = Interlocked.Or(ref _ended, 1ul << replicaIndex);
+        Invariant.Holds((endedBefore & (1ul << replicaIndex)) == 0, "a replica counts once in a quorum");
+        CompleteIfFinished();
+        return succeeded;
+    }
+
+    private void CompleteIfFinished()
+    {
+        var ended = Volatile.Read(ref _ended);
+var succeeded = Succeeded;
+        // A sloppy request needs one success before it stops waiting for replicas that seem down, unless the table is
+        // placed and so has stand-ins.
+        var notAwaited = succeeded != 0 || quorum.ReplicaSet.IsPlaced ? ended | Volatile.Read(ref _down) : ended;
+        var isFinished = quorum.IsReachedBy(succeeded)
+            ? awaited < 0 || (ended & (1ul << awaited)) != 0
+            : BitOperations.PopCount(notAwaited) == quorum.ReplicaSet.Nodes.Length;
+        if (isFinished)
+        {
+            TrySetResult();
+        }
+    }
+}

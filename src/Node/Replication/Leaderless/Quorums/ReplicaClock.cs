@@ -1,0 +1,78 @@
+using RaftCluster.Node.Consensus;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// Assigns timestamps to this node's writes to tables without a leader. A timestamp follows the clock, but is always
+/// later than the versions that the write replaces.
+/// </summary>
+/// <param name="time">The cluster's clock, which ignores a jump of only this machine's clock.</param>
+/// <param name="skew">How far clocks may differ.</param>
+internal sealed class ReplicaClock(TimeProvider time, TimeSpan skew)
+{
+    private readonly long _skew = skew.Ticks / TimeSpan.TicksPerMicrosecond;
+    private long _first = long.MaxValue;
+    private long _last;
+
+    /// <summary>Now, in microseconds since 1970.</summary>
+    public long Now => UnixTime.ToMicroseconds(time.GetUtcNow());
+
+    /// <summary>How far clocks may differ, in microseconds.</summary>
+    public long Skew => _skew;
+
+    /// <summary>Whether a time is further in the future than clock skew can explain.</summary>
+    public bool IsFarAhead(long at) => at - _skew > Now;
+
+    /// <summary>Returns the timestamp for a new write.</summary>
+    /// <param name="after">
+    /// The time of the newest version that it replaces; 0 for none. If that is ahead of the clock, only this row's
+    /// timestamps run ahead.
+    /// </param>
+    public long Next(long after)
+    {
+        while (true)
+        {
+            var last = Volatile.Read(ref _last);
+var now = Now;
+            // If the clock was far ahead and has been corrected, other rows don't inherit the wrong time.
+            var next = last - _skew > now ? now : Math.Max(now, last + 1);
+            if (Interlocked.CompareExchange(ref _last, next, last) == last)
+            {
+                if (last == 0)
+                {
+                    Volatile.Write(ref _first, next);
+                }
+
+                return Math.Max(next, after + 1);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Adjusts a TTL that counts from a stamp, so that the row expires on time even if another clock has pushed its
+    /// stamps into the future.
+    /// </summary>
+    public long TtlFrom(long stamp, long ttlMs) 
+{
+if (ttlMs == 0)
+{
+return 0;
+}
+
+if (ttlMs - (Math.Max(0, stamp - Now) / 1000) is not 0 and var adjusted)
+{
+return adjusted;
+}
+
+return 1;
+}
+
+    /// <summary>
+    /// Whether a version has expired even if this clock is wrong, so that a write may discard it without reading it.
+    /// </summary>
+    /// <param name="expiry">When it expires.</param>
+    /// <param name="localStamp">Its time, if this node stamped it; otherwise 0.</param>
+    /// <param name="isConfirmed">Whether this node reaches a majority, whose clock it then follows.</param>
+    public bool IsCertainlyExpired(long expiry, long localStamp, bool isConfirmed) =>
+        localStamp >= Volatile.Read(ref _first) ? expiry <= Now : isConfirmed && expiry <= Now - _skew;
+}

@@ -1,0 +1,157 @@
+using RaftCluster.StateMachine.Copies;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// Hinted handoff: remembers which writes another replica has missed, and sends it those rows as soon as it responds
+/// again. Each such replica has its own task.
+/// </summary>
+/// <param name="services">This node's replica, and the connections to the others.</param>
+/// <param name="onOverflow">
+/// Called for a node whose hints have overflowed or were lost, so that a comparison must repair it.
+/// </param>
+internal sealed class HintedHandoff(CopyParts services, Action<string> onOverflow) : IAsyncDisposable
+{
+    private const int RowsPerBatch = 1000;
+    private const int BytesPerBatch = 4 << 20;
+
+    private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(100);
+
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Lock _gate = new();
+    private readonly Dictionary<string, (Hints Hints, Task Running)> _nodes = new(StringComparer.Ordinal);
+
+    /// <summary>The number of pending hints for each node.</summary>
+    public IReadOnlyDictionary<string, int> Waiting
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _nodes.ToDictionary(one => one.Key, one => one.Value.Hints.Count, StringComparer.Ordinal);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Records that a node missed a write. Unless <paramref name="isStoredLocally"/>, this node also stores the row now, to
+    /// send it later.
+    /// </summary>
+    public void AddHint(string node, in CopyRequest write, bool isStoredLocally)
+    {
+        if (node == services.Options.Node || !services.Gossip.Members.Contains(node))
+        {
+            // That disk is gone, and a move replaces it.
+            return;
+        }
+
+        if (!isStoredLocally)
+        {
+            services.Local.Open().Write(services.PrepareMerge(write).Write, static _ => { }, write.Length);
+        }
+
+        lock (_gate)
+        {
+            if (_stopping.IsCancellationRequested)
+            {
+                return;
+            }
+
+            if (!_nodes.TryGetValue(node, out var lacking))
+            {
+                var hints = new Hints();
+                var running = BackgroundTasks.RunAsync(
+                    "hinted handoff", OnFailure.Restart,
+                    _ => Task.Run(() => RunAsync(node, hints), CancellationToken.None), _stopping.Token);
+                _nodes[node] = lacking = (hints, running);
+            }
+
+            if (lacking.Hints.Add(write.StorageKey))
+            {
+                return;
+            }
+        }
+
+        onOverflow(node);
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        Task running;
+        lock (_gate)
+        {
+            running = Task.WhenAll(_nodes.Values.Select(one => one.Running));
+        }
+
+        await running;
+        _stopping.Dispose();
+    }
+
+    private async Task RunAsync(string node, Hints hints)
+    {
+        try
+        {
+            for (var isResponding = false; !IsDone(node, hints);)
+            {
+                // While the node does not respond, a single row probes whether it is back.
+                await Task.Delay(isResponding ? TimeSpan.Zero : _pause, services.Time, _stopping.Token).ConfigureAwait(false);
+                var storageKeys = hints.Take(isResponding ? RowsPerBatch : 1);
+                var delivered = await DeliverAsync(node, storageKeys).ConfigureAwait(false);
+                isResponding = delivered > 0;
+                if (!hints.Return(storageKeys[delivered..]))
+                {
+                    onOverflow(node);
+                }
+            }
+        }
+        catch (Exception ended) when (ended is OperationCanceledException or ObjectDisposedException)
+        {
+            // This node is stopping. It compares its replica with the others when it restarts.
+        }
+        catch
+        {
+            // The hints in flight are lost, so a comparison must find their rows.
+            onOverflow(node);
+            throw;
+        }
+    }
+
+    private bool IsDone(string node, Hints hints)
+    {
+        var isMember = services.Gossip.Members.Contains(node);
+        lock (_gate)
+        {
+            return (hints.Count == 0 || !isMember) && _nodes.Remove(node);
+        }
+    }
+
+    /// <returns>How many of the leading keys no longer need a hint.</returns>
+    private async Task<int> DeliverAsync(string node, List<byte[]> storageKeys)
+    {
+        var replica = services.Local.Open();
+        await replica.DrainAsync().ConfigureAwait(false);
+        var generation = services.Gossip.State.Generation;
+var writes = new List<CopyRequest>();
+var count = 0;
+        for (var bytes = 0; count < storageKeys.Count && bytes < BytesPerBatch; count++)
+        {
+            if (services.ReplicasOf(StorageKeys.PartitionOf(storageKeys[count])).Nodes.Contains(node)
+                && !services.Abandoned.Blocks(StorageKeys.TableOf(storageKeys[count]))
+                && replica.Find(storageKeys[count]) is { IsEmpty: false } record)
+            {
+                writes.Add(CopyRequest.Write(storageKeys[count], record, generation));
+                bytes += record.Length;
+            }
+        }
+
+        if (await services.Peers.RequestAllAsync(node, writes, _stopping.Token).ConfigureAwait(false) is null)
+        {
+            return 0;
+        }
+
+        services.Metrics.HandoffRepairs.Add(writes.Count);
+        return count;
+    }
+}

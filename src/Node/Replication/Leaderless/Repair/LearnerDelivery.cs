@@ -1,0 +1,50 @@
+using System.Collections.Concurrent;
+using RaftCluster.Node.Consensus;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// Sends a learner's rows to the voters, after each start and each change of the members. A voter that lost its vote
+/// while it was unreachable may have the only copy of an acknowledged write.
+/// </summary>
+internal sealed class LearnerDelivery(CopyParts services)
+{
+    /// <summary>How long to wait before sending rows again to a replica that rejected them.</summary>
+    private static readonly TimeSpan _retryDelay = TimeSpan.FromSeconds(10);
+
+    private readonly ConcurrentDictionary<(string Node, long Table), long> _deliveredInConfiguration = new();
+
+    /// <summary>Whether this node is a learner whose rows a majority of the voters may lack.</summary>
+    public bool IsPending(CopyHolders members) => members.LocalIndex < 0 && services.Tables.FullyReplicated.Any(table =>
+        members.Nodes.Count(node => IsDone(members, node, table.Created)) < members.Majority);
+
+    /// <summary>Runs the due deliveries to a voter, until one fails.</summary>
+    public async Task RunDueAsync(string node, CancellationToken stop)
+    {
+        var members = services.Gossip.Membership;
+        foreach (var table in services.Tables.FullyReplicated.Where(table => !IsDone(members, node, table.Created)))
+        {
+            var comparison = new ReplicaComparison(services, node, services.CompareRateLimit) { FetchesUnknownRows = false };
+            var result = await comparison.RunAsync(table.Created, stop).ConfigureAwait(false);
+            if (result is not { IsFinished: true, IsOneWay: false })
+            {
+                await Task.Delay(result.IsOneWay ? _retryDelay : TimeSpan.Zero, services.Time, stop).ConfigureAwait(false);
+                return;
+            }
+
+            _deliveredInConfiguration[(node, table.Created)] = members.Configuration;
+        }
+    }
+
+    /// <summary>Forgets the deliveries of dropped tables.</summary>
+    public void Prune()
+    {
+        foreach (var gone in _deliveredInConfiguration.Keys.Where(done => services.Tables.IsGone(done.Table)))
+        {
+            _deliveredInConfiguration.TryRemove(gone, out _);
+        }
+    }
+
+    private bool IsDone(CopyHolders members, string node, long table) =>
+        _deliveredInConfiguration.TryGetValue((node, table), out var configuration) && configuration == members.Configuration;
+}

@@ -1,0 +1,204 @@
+using System.Collections.Immutable;
+using System.Threading.Channels;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Versions;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// Runs the operators' commands on all replicas of a table without a leader: it counts each node's rows, compares and
+/// repairs the replicas, accepts the loss of disks, and finds open conflicts.
+/// </summary>
+internal sealed class ReplicaAdmin(
+    CopyParts services, ReplicaServer server, AntiEntropy entropy, LeaderlessRows rows, PlacedTableAdmin placed)
+{
+    /// <summary>Allows one comparison at a time, because each holds pages whose rows may be large.</summary>
+    private readonly Channel<bool> _comparisons = Channel.CreateBounded<bool>(1);
+
+    /// <summary>
+    /// Limits concurrent counts. Each reads every row, and hundreds would occupy the threads that consensus needs.
+    /// </summary>
+    private readonly Channel<bool> _counts = Channel.CreateBounded<bool>(2);
+
+    /// <summary>
+    /// Queries every node that may have rows of a table for its statistics, which are null if it does not respond.
+    /// </summary>
+    public Task<(string Node, CopyState? State)[]> GetStatisticsAsync(Table table, CancellationToken stop) =>
+        WithPermitAsync(_counts, () => CountAllAsync(table, stop), stop);
+
+    private Task<(string Node, CopyState? State)[]> CountAllAsync(Table table, CancellationToken stop) =>
+        Task.WhenAll(NodesOf(table).Select(node => Task.Run(
+            async () => (node, await (Partitions.ArePlaced(table)
+                ? placed.CountAsync(node, table, stop)
+                : CountAsync(node, table.Created, stop)).ConfigureAwait(false)),
+            stop)));
+
+    /// <summary>
+    /// Compares this node's replica with every other. Afterwards, each replica that responds has all rows that any of
+    /// them had.
+    /// </summary>
+    public Task<(string Node, Compared Result)[]> CompareAsync(Table table, CancellationToken stop) => WithPermitAsync(
+        _comparisons,
+        () => Partitions.ArePlaced(table) ? placed.CompareAsync(table, stop) : CompareAllAsync(table, stop),
+        stop);
+
+    private static async Task<T> WithPermitAsync<T>(Channel<bool> permits, Func<Task<T>> act, CancellationToken stop)
+    {
+        await permits.Writer.WriteAsync(true, stop).ConfigureAwait(false);
+        try
+        {
+            return await act().ConfigureAwait(false);
+        }
+        finally
+        {
+            _ = permits.Reader.TryRead(out _);
+        }
+    }
+
+    private async Task<(string Node, Compared Result)[]> CompareAllAsync(Table table, CancellationToken stop)
+    {
+        var results = await FetchAsync(table, stop).ConfigureAwait(false);
+        var fetched = results.Sum(one => one.Result.Fetched);
+        foreach (var (at, (node, first)) in results.Index())
+        {
+            // Rows fetched from a third node may have arrived after this comparison scanned past them, so repeat it.
+            if (first.IsFinished && fetched > first.Fetched)
+            {
+                var second = await entropy.CompareAsync(node, table.Created, isRateLimited: false, stop).ConfigureAwait(false);
+                results[at].Result = second with { Fetched = first.Fetched + second.Fetched, Sent = first.Sent + second.Sent };
+            }
+        }
+
+        return results;
+    }
+
+    /// <summary>
+    /// Compares this node's replica with every other once. Afterwards it has all rows of those that respond.
+    /// </summary>
+    private Task<(string Node, Compared Result)[]> FetchAsync(Table table, CancellationToken stop) =>
+        Task.WhenAll(services.Gossip.Membership.Others.Select(async node => (
+        node,
+        // A silent node is detected sooner on this channel.
+        await server.RequestAsync(node, [CopyRequest.ForTable(ReplicaRequestKind.Read, table.Created)], stop, PeerChannel.CopyReads).ConfigureAwait(false) is null
+            ? default
+            : await entropy.CompareAsync(node, table.Created, isRateLimited: false, stop).ConfigureAwait(false))));
+
+    /// <summary>
+    /// Makes the responding replicas equal, and declares them complete: an operator accepts that the writes on lost
+    /// disks are gone.
+    /// </summary>
+    public async Task<(string Node, Compared Result)[]> AcceptLossAsync(Table table, CancellationToken stop)
+    {
+        services.Gossip.ExpectReturningRows();
+        var results = await CompareAsync(table, stop).ConfigureAwait(false);
+        await AbandonSilentDisksAsync(table, results, stop).ConfigureAwait(false);
+        CopyRequest[] accept = [CopyRequest.ForTable(ReplicaRequestKind.AcceptLoss, table.Created)];
+        foreach (var (at, (node, result)) in results.Index())
+        {
+            var isDone = result is { IsFinished: true, IsOneWay: false } && await server.RequestAsync(node, accept, stop).ConfigureAwait(false) is not null;
+            results[at].Result = result with { IsFinished = isDone };
+        }
+
+        await server.RequestAsync(services.Options.Node, accept, stop).ConfigureAwait(false);
+        return results;
+    }
+
+    /// <summary>Finds rows with several versions in the responding replicas, in key order.</summary>
+    /// <param name="table">The table.</param>
+    /// <param name="start">The first key; empty to start at the beginning.</param>
+    /// <param name="maxRows">The maximum number of rows.</param>
+    /// <param name="maxBytes">The search ends after the row that brings the values above this many bytes.</param>
+    /// <param name="stop">Cancels the search.</param>
+    public async Task<IReadOnlyList<(byte[] Key, IReadOnlyList<ShownRow> Versions, string Context)>> FindConflictsAsync(
+        Table table, ReadOnlyMemory<byte> start, int maxRows, long maxBytes, CancellationToken stop)
+    {
+        var found = new List<(byte[], IReadOnlyList<ShownRow>, string)>();
+var bytes = 0L;
+        var from = StorageKeys.Of(table.Created, start.Span);
+        while (table.Definition.Conflicts.KeepsConcurrentVersions()
+            && await FindOpenAsync(table, from, stop).ConfigureAwait(false) is { Count: > 0 } storageKeys)
+        {
+            foreach (var key in storageKeys.Select(storageKey => storageKey[StorageKeys.PrefixLength..]))
+            {
+                // Versions that have expired or are equal are no conflict.
+                if (await rows.ReadAsync(table, key, new RowOptions(R: RowOptions.All, Sloppy: true), stop)
+                    .ConfigureAwait(false) is RowOutcome.Found { Versions.Count: > 1 } open)
+                {
+                    // Copy the values, so that they don't retain the record, whose expired versions no limit counts.
+                    var versions = open.Versions.Select(static one => one with { Value = one.Value.ToArray() });
+                    found.Add((key, [.. versions], open.Context));
+                    bytes += open.Versions.Sum(version => (long)version.Value.Length);
+                }
+
+                if (found.Count == maxRows || bytes > maxBytes)
+                {
+                    return found;
+                }
+            }
+
+            from = [.. storageKeys[^1], 0];
+        }
+
+        return found;
+    }
+
+    /// <summary>
+    /// Abandons the silent disks, unless the others are certain to have every write that a majority acknowledged.
+    /// </summary>
+    private async Task AbandonSilentDisksAsync(Table table, (string Node, Compared Result)[] results, CancellationToken stop)
+    {
+        var members = services.Gossip.Membership;
+        var complete = results.Count(one => one.Result is { IsFinished: true, Completeness: not Completeness.Incomplete })
+            + (members.LocalIndex >= 0 && !services.Local.IsIncomplete(table.Created) ? 1 : 0);
+        if (complete > members.Nodes.Length - members.Majority)
+        {
+            return;
+        }
+
+        CopyRequest[] probe = [CopyRequest.ForTable(ReplicaRequestKind.Read, table.Created)];
+        foreach (var (node, _) in results.Where(one => !one.Result.IsFinished))
+        {
+            if (await server.RequestAsync(node, probe, stop, PeerChannel.CopyReads).ConfigureAwait(false) is null)
+            {
+                services.Gossip.ExpectReturningRows(AcceptedLoss.Of(services.Options.Machine, table.Created, node));
+            }
+        }
+
+        LossWarnings.Accepted(services.Logger, table.Name);
+    }
+
+    private ImmutableArray<string> NodesOf(Table table) =>
+        Partitions.ArePlaced(table) ? services.Gossip.Members.Sort(StringComparer.Ordinal) : services.Gossip.Membership.Nodes;
+
+    private async Task<List<byte[]>> FindOpenAsync(Table table, byte[] from, CancellationToken stop)
+    {
+        var request = new CopyRequest(
+            ReplicaRequestKind.Conflicts, Partitions.In(Partitions.Of(table).First(), from), (ulong)Partitions.CountOf(table),
+            default);
+        var responses = await Task.WhenAll(NodesOf(table)
+            .Where(node => node == services.Options.Node || !services.Peers.QueueTo(node, PeerChannel.CopyReads).IsDown)
+            .Select(node => server.RequestAsync(node, [request], stop, PeerChannel.CopyReads))).ConfigureAwait(false);
+        return [.. responses.SelectMany(response => response is [var reply] ? RowHashes.Read(reply.Record, out _) : [])
+            .Select(sum => sum.StorageKey).Distinct(StorageKeyComparer.Instance).Order(StorageKeyComparer.Instance).Take(CopyPage.MaxRows)];
+    }
+
+    private async Task<CopyState?> CountAsync(string node, long table, CancellationToken stop)
+    {
+        var state = new CopyState(0, 0, 0, IsComplete: true);
+        for (var remaining = PlaceRange.Of(table); !remaining.IsEmpty;)
+        {
+            stop.ThrowIfCancellationRequested();
+            if (await server.RequestAsync(node, [new CopyRequest(ReplicaRequestKind.State, remaining.From, 0, default)], stop, PeerChannel.CopyReads).ConfigureAwait(false) is not [var response])
+            {
+                return null;
+            }
+
+            state = state.With(response, out var next);
+            remaining = remaining with { From = next };
+        }
+
+        return state;
+    }
+}

@@ -1,0 +1,145 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Storage.Copies;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>The result of comparing this node's replica with another.</summary>
+/// <param name="Rows">How many rows were compared, including tombstones.</param>
+/// <param name="Fetched">How many were missing or older on this node.</param>
+/// <param name="Sent">How many were missing or older on the other node.</param>
+/// <param name="IsFinished">Whether it reached the end. The other node may have stopped responding.</param>
+/// <param name="Completeness">The lowest completeness that the other replica reported meanwhile.</param>
+internal readonly record struct Compared(long Rows, long Fetched, long Sent, bool IsFinished, Completeness Completeness)
+{
+    /// <summary>
+    /// Whether the other replica rejected rows, as it does when its disk is low. This node still has all of the other's
+    /// rows.
+    /// </summary>
+    public bool IsOneWay { get; init; }
+
+    /// <summary>The sum of two results.</summary>
+    public Compared With(Compared other) =>
+        new(Rows + other.Rows, Fetched + other.Fetched, Sent + other.Sent, IsFinished && other.IsFinished, Completeness)
+        {
+            IsOneWay = IsOneWay || other.IsOneWay,
+        };
+}
+
+/// <summary>
+/// One anti-entropy run: compares this node's replica of a partition with another node's, and repairs both. It sends
+/// one hash for each page of rows. If that differs, the other node returns the hash of each row, and the rows that
+/// differ are exchanged. No hashes are stored, so writes pay nothing for this.
+/// </summary>
+/// <param name="services">This node's replica, and the connections to the others.</param>
+/// <param name="node">The other node.</param>
+/// <param name="rateLimit">The rate limit; null for full speed.</param>
+internal sealed class ReplicaComparison(CopyParts services, string node, TokenBucket? rateLimit)
+{
+    private Compared _total = new(0, 0, 0, IsFinished: false, Completeness.Complete);
+
+    /// <summary>
+    /// Whether this replica fetches rows that it does not have at all. A learner that only delivers its rows does not.
+    /// </summary>
+    public bool FetchesUnknownRows { get; init; } = true;
+
+    /// <summary>The disk id that the other node must respond with; 0 for any.</summary>
+    public ulong Disk { get; init; }
+
+    /// <summary>
+    /// If set, the comparison stops when the partition's <see cref="HolderSet.Step"/> changes from this value.
+    /// </summary>
+    public long? Step { get; init; }
+
+    /// <summary>Compares a partition, and sends each replica the rows that it lacks.</summary>
+    public async Task<Compared> RunAsync(long partition, CancellationToken stop)
+    {
+        var replica = await services.Local.OpenAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
+        await services.Gossip.PersistAsync().ConfigureAwait(false);
+        // A ping makes the other node finish its pending writes: a disk that this node has lost may have acknowledged
+        // one of them.
+        if (await RequestAsync([CopyRequest.ForTable(ReplicaRequestKind.Ping, partition)], stop)
+            .ConfigureAwait(false) is null)
+        {
+            return _total;
+        }
+
+        for (var remaining = PlaceRange.Of(partition); !remaining.IsEmpty;)
+        {
+            if ((Step is { } step && services.ReplicasOf(partition).Step != step)
+                || services.Abandoned.Blocks(StorageKeys.TableOf(partition)))
+            {
+                return _total;
+            }
+
+            var generation = services.Gossip.State.Generation;
+            if (!FetchesUnknownRows)
+            {
+                // Skip ahead to this replica's next row. The other's rows before it don't matter.
+                remaining = remaining with { From = replica.Read(remaining.From, remaining.To, 1, 0) is [var next] ? next.StorageKey : remaining.To };
+                if (remaining.IsEmpty)
+                {
+                    break;
+                }
+            }
+
+            var page = CopyPage.Read(replica, remaining);
+            if (await RequestAsync([page.ToCompareRequest()], stop).ConfigureAwait(false) is not [var response])
+            {
+                return _total;
+            }
+
+            var (covered, differing, lacking) = page.Diff(response);
+            differing.RemoveAll(storageKey => !FetchesUnknownRows && replica.Find(storageKey).IsEmpty);
+            LowerCompleteness(response.Completeness);
+            if (await ExchangeAsync(replica, differing, lacking, generation, stop).ConfigureAwait(false) is not { } bytes)
+            {
+                return _total;
+            }
+
+            _total = _total with { Rows = _total.Rows + covered.Rows.Select(row => row.StorageKey).Union(differing, StorageKeyComparer.Instance).Count() };
+            remaining = remaining.After(covered.Range);
+            await (rateLimit?.PaceAsync(page.Bytes + bytes, stop) ?? Task.CompletedTask).ConfigureAwait(false);
+        }
+
+        return _total with { IsFinished = true };
+    }
+
+    /// <returns>How many bytes were fetched; null if this replica did not get all rows.</returns>
+    private async Task<long?> ExchangeAsync(LocalReplica replica, List<byte[]> differing, List<KeptRow> lacking, long generation, CancellationToken stop)
+    {
+        var before = differing.ConvertAll(storageKey => replica.Find(storageKey));
+        if (await RequestAsync(differing.Select((storageKey, at) => CopyRequest.Read(storageKey, before[at])), stop)
+            .ConfigureAwait(false) is not { } remote)
+        {
+            return null;
+        }
+
+        var merges = differing.Select((storageKey, at) => services.PrepareMerge(CopyRequest.Write(storageKey, remote[at].Record, generation))).ToList();
+        var merged = await replica.WriteAsync(merges.ConvertAll(merge => merge.Write)).ConfigureAwait(false);
+        var writes = lacking.ConvertAll(row => CopyRequest.Write(row.StorageKey, row.Record, generation));
+var fetched = 0;
+        for (var at = 0; at < merged.Length; at++)
+        {
+            LowerCompleteness(remote[at].Completeness);
+            fetched += merged[at].Span.SequenceEqual(before[at].Span) ? 0 : 1;
+            if (remote[at].Kind != ReplicaResponseKind.Same && !merged[at].Span.SequenceEqual(remote[at].Record.Span))
+            {
+                writes.Add(CopyRequest.Write(differing[at], merged[at], generation));
+            }
+        }
+
+        var sent = (await RequestAsync(writes, stop).ConfigureAwait(false))?.Length;
+        services.Metrics.ComparisonRepairs.Add(fetched + (sent ?? 0));
+        _total = _total with { Fetched = _total.Fetched + fetched, Sent = _total.Sent + (sent ?? 0), IsOneWay = _total.IsOneWay || sent is null };
+        return merges.TrueForAll(merge => merge.Response.IsDone) ? remote.Sum(response => (long)response.Record.Length) : null;
+    }
+
+    private async Task<CopyAnswer[]?> RequestAsync(IEnumerable<CopyRequest> requests, CancellationToken stop) =>
+        await services.Peers.RequestAllAsync(node, requests, stop).ConfigureAwait(false) is { } responses
+        && (Disk == 0 || Array.TrueForAll(responses, response => response.Disk == Disk))
+            ? responses
+            : null;
+
+    private void LowerCompleteness(Completeness completeness) => _total = completeness < _total.Completeness ? _total with { Completeness = completeness } : _total;
+}

@@ -1,0 +1,50 @@
+using System.Buffers.Binary;
+using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Storage.Copies;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>A row's storage key and the hash of its record.</summary>
+internal readonly record struct RowSum(byte[] StorageKey, ulong Hash);
+
+/// <summary>
+/// Encodes the row hashes that a replica returns when a compared page differs: <c>complete:u8, (key length:u16, storage
+/// key, hash:u64) × n</c>.
+/// </summary>
+internal static class RowHashes
+{
+    /// <summary>Writes the hashes of rows.</summary>
+    /// <param name="rows">The rows, ordered by key.</param>
+    /// <param name="isComplete">Whether they cover the complete range that was requested.</param>
+    public static byte[] Write(IReadOnlyList<KeptRow> rows, bool isComplete)
+    {
+        var bytes = new byte[1 + rows.Sum(row => 2 + row.StorageKey.Length + 8)];
+        bytes[0] = isComplete ? (byte)1 : (byte)0;
+        var rest = bytes.AsSpan(1);
+        foreach (var (storageKey, record) in rows)
+        {
+            BinaryPrimitives.WriteUInt16LittleEndian(rest, (ushort)storageKey.Length);
+            storageKey.CopyTo(rest[2..]);
+            BinaryPrimitives.WriteUInt64LittleEndian(rest[(2 + storageKey.Length)..], ReplicaRecord.HashOf(record));
+            rest = rest[(2 + storageKey.Length + 8)..];
+        }
+
+        return bytes;
+    }
+
+    /// <summary>Reads them.</summary>
+    /// <exception cref="InvalidDataException">The bytes are malformed.</exception>
+    public static IReadOnlyList<RowSum> Read(ReadOnlyMemory<byte> bytes, out bool isComplete)
+    {
+        var reader = new FrameReader(bytes.Span);
+        var hashes = new List<RowSum>();
+        isComplete = reader.Byte() == 1;
+        while (reader.Remaining > 0)
+        {
+            hashes.Add(new RowSum(reader.Bytes(reader.UInt16()).ToArray(), reader.UInt64()));
+        }
+
+        return isComplete || hashes.Count > 0 ? hashes : throw new InvalidDataException("a replica's response ends before it begins");
+    }
+}

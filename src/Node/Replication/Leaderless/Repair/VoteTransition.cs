@@ -1,0 +1,55 @@
+using RaftCluster.Node.Consensus;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// Prepares this node's replica for a change of its vote, at the leader's request. Before it gains a vote, it must
+/// fetch the rows from a majority. Before it loses one, it must deliver its rows to a majority.
+/// </summary>
+internal sealed class VoteTransition(CopyParts services, AntiEntropy entropy)
+{
+    /// <summary>
+    /// The leader is assumed to have abandoned the change if it has not repeated its request for this long.
+    /// </summary>
+    private static readonly TimeSpan _timeLimit = TimeSpan.FromHours(1);
+
+    private readonly Lock _gate = new();
+    private volatile Wish? _pending;
+
+    /// <summary>Whether the leader is waiting to change this node's vote.</summary>
+    public bool IsPending(CopyHolders members) =>
+        _pending is { } pending && pending.Configuration == members.Configuration && services.Time.GetElapsedTime(pending.RequestedAt) < _timeLimit;
+
+    /// <summary>Starts the preparation, unless it has started.</summary>
+    /// <returns>Whether it is done.</returns>
+    public bool Prepare(CopyHolders members)
+    {
+        lock (_gate)
+        {
+            if (!IsPending(members))
+            {
+                // Publish the change first, so that writes see it before the moment from which comparisons count.
+                _pending = new Wish(members.Configuration, long.MaxValue, services.Time.GetTimestamp());
+                _pending = _pending with { Since = services.Time.GetTimestamp() };
+                foreach (var node in members.Others)
+                {
+                    entropy.RequestComparison(node);
+                }
+            }
+
+            _pending = _pending! with { RequestedAt = services.Time.GetTimestamp() };
+            return members.LocalIndex < 0 ? entropy.IsCaughtUp(members) : entropy.HasDelivered(members, _pending.Since);
+        }
+    }
+
+    /// <summary>Called when a write is only on this disk, so that the node must deliver its rows again.</summary>
+    public void Reset()
+    {
+        lock (_gate)
+        {
+            _pending = null;
+        }
+    }
+
+    private sealed record Wish(long Configuration, long Since, long RequestedAt);
+}

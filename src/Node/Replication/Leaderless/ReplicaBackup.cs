@@ -1,0 +1,216 @@
+using System.Buffers;
+using System.Collections.Immutable;
+using System.Runtime.CompilerServices;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine.Copies;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// Reads the rows of all tables without a leader for one backup. Like a range read, it merges pages from every replica
+/// that responds, so it needs no disk space and can start sending at once. Tombstones are left out, because a restore
+/// starts from a single replica.
+/// </summary>
+internal sealed class ReplicaBackup : IReplicaRows
+{
+    /// <summary>This many bytes may be written to a file even on a low disk.</summary>
+    private const long BytesAllowedOnLowDisk = 1 << 20;
+
+    private readonly CopyParts _services;
+    private readonly RowPages _pages;
+    private readonly ReplicaServer _server;
+    private readonly Table[] _tables;
+    private readonly bool _isLocal;
+
+    /// <summary>Each voter's responses to a ping for each table.</summary>
+    private readonly Task<CopyAnswer[]?>[] _pings;
+
+    private ReplicaBackup(CopyParts services, RowPages pages, ReplicaServer server, Table[] tables, bool isLocal)
+    {
+        _services = services;
+_pages = pages;
+_tables = tables;
+_isLocal = isLocal;
+        _server = server;
+        var pings = Array.ConvertAll(tables, table => CopyRequest.ForTable(ReplicaRequestKind.Ping, table.Created));
+        _pings =
+            [.. services.Gossip.Membership.Nodes.Select(
+                node => server.RequestAsync(node, pings, CancellationToken.None, PeerChannel.CopyReads))];
+    }
+
+    /// <inheritdoc/>
+    public ImmutableArray<long> Tables => [.. _tables.Select(table => table.Created)];
+
+    /// <summary>Starts a backup, after checking that enough replicas respond.</summary>
+    /// <param name="services">The shared services.</param>
+    /// <param name="pages">Reads pages from the replicas.</param>
+    /// <param name="server">Sends requests to any replica.</param>
+    /// <param name="isLocal">Whether fewer replicas than a majority are enough.</param>
+    /// <param name="stop">Cancels the wait.</param>
+    /// <returns>Null when there are no such tables.</returns>
+    /// <exception cref="IOException">Too few replicas respond.</exception>
+    public static async Task<IReplicaRows?> StartAsync(
+        CopyParts services, RowPages pages, ReplicaServer server, bool isLocal, CancellationToken stop)
+    {
+        Table[] tables = [.. services.Tables.Leaderless.OrderBy(table => table.Created)];
+        if (tables.Length == 0)
+        {
+            return null;
+        }
+
+        await services.Witnesses.WaitForGreetingAsync(stop).ConfigureAwait(false);
+        if (services.Gossip.FormerHistory is not null)
+        {
+            throw new IOException($"{services.Options.Node} has yet to sort out its replicas from before a recovery");
+        }
+
+        var backup = new ReplicaBackup(services, pages, server, tables, isLocal);
+        for (var at = 0; at < tables.Length; at++)
+        {
+            if (Partitions.ArePlaced(tables[at]))
+            {
+                var emptyRange = PlaceRange.Of(tables[at].Created) with { To = StorageKeys.Of(tables[at].Created, []) };
+                await backup.ReadPlacedAsync(tables[at], emptyRange, new RowOptions(Sloppy: isLocal), stop)
+                    .ConfigureAwait(false);
+                continue;
+            }
+
+            // Wait only until enough have responded, so that a silent node does not delay the start.
+            while (Array.FindAll(backup._pings, ping => !ping.IsCompleted) is { Length: > 0 } pending
+                && !backup.IsEnough(backup.CountUsableReplicas(at)))
+            {
+                await Task.WhenAny(pending).WaitAsync(stop).ConfigureAwait(false);
+            }
+
+            backup.Require(tables[at], backup.CountUsableReplicas(at));
+        }
+
+        return backup;
+    }
+
+    /// <inheritdoc/>
+    public async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync([EnumeratorCancellation] CancellationToken stop)
+    {
+        var responses = await Task.WhenAll(_pings).WaitAsync(stop).ConfigureAwait(false);
+        // Expiry is judged by the slowest clock, so that a fast clock removes no row from the backup.
+        var now = responses.OfType<CopyAnswer[]>().Select(replies => PingReply.Of(replies[0]).Time).DefaultIfEmpty().Min();
+        var output = new ArrayBufferWriter<byte>();
+        foreach (var (at, table) in _tables.Index())
+        {
+            for (var remaining = PlaceRange.Of(table.Created); !remaining.IsEmpty;)
+            {
+                var page = await (Partitions.ArePlaced(table)
+                    ? ReadPlacedAsync(table, remaining, new RowOptions(R: RowOptions.All, Sloppy: true), stop)
+                    : ReadPageAsync(table, remaining, CountUsableReplicas(at), stop)).ConfigureAwait(false);
+                output.ResetWrittenCount();
+                foreach (var row in page.Rows.Where(row => BelongsInBackup(row.Record, now)))
+                {
+                    ReplicaDump.Write(output, row);
+                }
+
+                yield return output.WrittenMemory;
+                remaining = remaining.After(page.Range);
+            }
+        }
+    }
+
+    /// <inheritdoc/>
+    public async Task<CopiesFile> SaveAsync(CancellationToken stop)
+    {
+        var path = Path.Combine(_services.Options.Data, $"{LocalReplicaManager.BackupPrefix}{Guid.NewGuid():n}");
+        // Opening the replica deletes such files, so it must happen first.
+        _services.Local.Open();
+        try
+        {
+            await using var file = new FileStream(
+                path, FileMode.CreateNew, FileAccess.Write, FileShare.Read, 128 << 10);
+            await foreach (var page in ReadAsync(stop).ConfigureAwait(false))
+            {
+                if (file.Position + page.Length > BytesAllowedOnLowDisk && _services.Options.IsDiskLow())
+                {
+                    throw new IOException(
+                        $"the disk of {_services.Options.Node} has no space to gather the tables without a leader in a "
+                        + $"file: request format 3, "
+                        + "which needs none, with the newest raftctl or with 'Accept: "
+                        + "application/vnd.raftcluster.backup; format=3'");
+                }
+
+                await file.WriteAsync(page, stop).ConfigureAwait(false);
+            }
+
+            await file.FlushAsync(stop).ConfigureAwait(false);
+            return new CopiesFile(path, file.Length);
+        }
+        catch
+        {
+            File.Delete(path);
+            throw;
+        }
+    }
+
+    /// <summary>A record that can't be read goes into the backup as it is.</summary>
+    private static bool BelongsInBackup(byte[] record, long now) =>
+        ReplicaRecord.TryRead(record) is not { } row || !Tombstones.IsDead(row, now);
+
+    private async Task<CopyPage> ReadPageAsync(Table table, PlaceRange range, int usableReplicas, CancellationToken stop)
+    {
+        var options = new RowOptions(R: Math.Clamp(usableReplicas, 1, _services.Gossip.Membership.Nodes.Length), Sloppy: true);
+        var pages = (await _pages.ReadFromQuorumAsync(table, range, options, reservation: null, stop).ConfigureAwait(false)).Pages
+            ?? [];
+        stop.ThrowIfCancellationRequested();
+        Require(table, pages.Count);
+        var replica = _services.Local.Open();
+        if (_services.Gossip.Membership.LocalIndex < 0 || pages.Count == 0
+            || replica.Tables.CompletenessOf(table.Created) != Completeness.Complete)
+        {
+            // A replica that does not count for reads may still be the only one with a row.
+            pages.Add(CopyPage.Read(replica, range));
+        }
+
+        return _services.Tables.IsDropped(table.Created) ? throw Dropped(table) : RowPages.Merge(pages);
+    }
+
+    private async Task<CopyPage> ReadPlacedAsync(
+        Table table, PlaceRange range, RowOptions options, CancellationToken stop)
+    {
+        var page = new PlacedPage(_services, _server, table, range, options);
+        await page.ReadAsync(reservation: null, stop).ConfigureAwait(false);
+        stop.ThrowIfCancellationRequested();
+        if (_services.Tables.IsDropped(table.Created))
+        {
+            throw Dropped(table);
+        }
+
+        if (!_isLocal && _services.Layouts.Of(table.Created) is { IsLoading: true })
+        {
+            throw new IOException(
+                $"the rows of {table.Name} are not loaded since the restore: run 'raftctl backup load' first");
+        }
+
+        return _isLocal || page.CheckQuorums(default) is not { } few ? RowPages.Merge(page.Pages) : throw new IOException(
+            $"only {few.Responded} of {few.Total} owners of a partition of {table.Name} respond, so the backup might lack "
+            + $"acknowledged writes: see 'raftctl table copies {table.Name}', or request a local backup");
+    }
+
+    private static IOException Dropped(Table table) =>
+        new($"{table.Name} was dropped while the backup was made: make it again");
+
+    private int CountUsableReplicas(int table) => _pings.Count(ping =>
+        ping is { IsCompletedSuccessfully: true, Result: { } replies }
+            && replies[table].Completeness != Completeness.Incomplete);
+
+    private bool IsEnough(int replicas) => _isLocal || replicas >= _services.Gossip.Membership.Majority;
+
+    private void Require(Table table, int replicas)
+    {
+        if (!IsEnough(replicas))
+        {
+            throw _services.Tables.IsDropped(table.Created) ? Dropped(table) : new IOException(
+                $"only {replicas} of {_services.Gossip.Membership.Nodes.Length} replicas of {table.Name} respond and are "
+                + $"complete, so the backup might lack "
+                + $"acknowledged writes: see 'raftctl table copies {table.Name}', or request a local backup");
+        }
+    }
+}

@@ -1,0 +1,75 @@
+using RaftCluster.Node.Consensus.Telemetry;
+using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Versions;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>The counters of this node's requests and repairs in tables without a leader.</summary>
+internal sealed class ReplicaMetrics
+{
+    /// <summary>Read repairs: reads that found differing replicas.</summary>
+    public Tally ReadRepairs { get; } = new();
+
+    /// <summary>Rows that hinted handoff delivered to replicas which had missed them.</summary>
+    public Tally HandoffRepairs { get; } = new();
+
+    /// <summary>Rows that a comparison exchanged.</summary>
+    public Tally ComparisonRepairs { get; } = new();
+
+    /// <summary>Partitions that were moved to this node.</summary>
+    public Tally Moved { get; } = new();
+
+    /// <summary>Sloppy writes that stand-ins have acknowledged, counted once for each stand-in.</summary>
+    public Tally StandInWrites { get; } = new();
+
+    /// <summary>Tombstones that this replica has removed.</summary>
+    public Tally Forgotten { get; } = new();
+
+    /// <summary>Requests that reached their quorum.</summary>
+    public Tally Done { get; } = new();
+
+    /// <summary>Sloppy writes that were accepted with fewer replicas than their quorum.</summary>
+    public Tally Sloppy { get; } = new();
+
+    /// <summary>Requests that reached too few replicas.</summary>
+    public Tally TooFew { get; } = new();
+
+    /// <summary>Writes whose outcome is unknown.</summary>
+    public Tally Unknown { get; } = new();
+
+    /// <summary>Requests that were rejected for another reason.</summary>
+    public Tally Rejected { get; } = new();
+
+    /// <summary>How often a request or a sweep met a record that can't be read.</summary>
+    public Tally Unreadable { get; } = new();
+
+    /// <summary>Receives the time between a write's first and last acknowledgement.</summary>
+    public Action<TimeSpan>? OnWriteReplicated { get; set; }
+
+    /// <summary>Reads a record; null for one that can't be read, which it counts.</summary>
+    public RowVersions? Read(ReadOnlyMemory<byte> record)
+    {
+        var row = ReplicaRecord.TryRead(record);
+        if (row is null)
+        {
+            Unreadable.Add();
+        }
+
+        return row;
+    }
+
+    /// <summary>Counts the outcome of a request, and returns it.</summary>
+    public RowOutcome Count(RowOutcome outcome)
+    {
+        var tally = outcome switch
+        {
+            RowOutcome.Written { IsEnough: false } or RowOutcome.Removed { IsEnough: false } => Sloppy,
+            RowOutcome.Written or RowOutcome.Removed or RowOutcome.Found or RowOutcome.Absent => Done,
+            RowOutcome.TooFewCopies => TooFew,
+            RowOutcome.Unconfirmed => Unknown,
+            _ => Rejected,
+        };
+        tally.Add();
+        return outcome;
+    }
+}

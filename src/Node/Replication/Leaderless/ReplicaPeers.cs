@@ -1,0 +1,83 @@
+using System.Collections.Concurrent;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Routing;
+using RaftCluster.Node.Platform.Budgets;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// Sends requests to the replicas on other nodes. It has one <see cref="ReplicaQueue"/> for each node and channel.
+/// </summary>
+internal sealed class ReplicaPeers(
+    IReplicaNodes nodes, FolderGuard guard, TableRouter tables, LayoutCache layouts, TimeProvider time,
+    MemoryBudget memory)
+{
+    private readonly ConcurrentDictionary<(string, PeerChannel), ReplicaQueue> _queues = new();
+
+    /// <summary>The queue to a node.</summary>
+    public ReplicaQueue QueueTo(string node, PeerChannel channel) => _queues.TryGetValue((node, channel), out var queue)
+        ? queue
+        : _queues.GetOrAdd(
+            (node, channel), new ReplicaQueue(node, channel, nodes, guard, tables, layouts, time, memory));
+
+    /// <summary>Sends a request to another replica.</summary>
+    /// <returns>The response; null when none came.</returns>
+    public Task<CopyAnswer?> RequestAsync(
+        string node, in CopyRequest request, PeerChannel channel = PeerChannel.CopyComparisons, bool keepsRecord = true)
+    {
+        var waiter = new Waiter(keepsRecord);
+        QueueTo(node, channel).Ask(request, waiter, 0);
+        return waiter.Task;
+    }
+
+    /// <summary>Sends many requests to another replica, batched into few frames.</summary>
+    /// <param name="node">The other node.</param>
+    /// <param name="requests">The requests.</param>
+    /// <param name="stop">Cancels the wait.</param>
+    /// <param name="channel">The connection to use.</param>
+    /// <param name="keepsRecords">
+    /// If false, only the first byte of each returned record is kept, because nothing limits their total length.
+    /// </param>
+    /// <returns>The responses; null if one is missing or is a rejection.</returns>
+    public async Task<CopyAnswer[]?> RequestAllAsync(
+        string node, IEnumerable<CopyRequest> requests, CancellationToken stop,
+        PeerChannel channel = PeerChannel.CopyComparisons,
+        bool keepsRecords = true)
+    {
+        var responses = await Task.WhenAll(requests.Select(request => RequestAsync(node, request, channel, keepsRecords)))
+            .WaitAsync(stop).ConfigureAwait(false);
+        return Array.TrueForAll(responses, response => response is { IsDone: true }) ? Array.ConvertAll(responses, response => response!.Value) : null;
+    }
+
+    /// <summary>
+    /// Returns the indexes of the other replicas, healthy ones first. Each node prefers the nodes that follow it in the
+    /// set, so that its requests share frames.
+    /// </summary>
+    public int[] OrderByPreference(HolderSet replicaSet, PeerChannel channel)
+    {
+        var order = new int[replicaSet.Nodes.Length - (replicaSet.LocalIndex < 0 ? 0 : 1)];
+        var first = 0;
+var last = order.Length;
+        for (var step = 1; step <= order.Length; step++)
+        {
+            var at = (replicaSet.LocalIndex + step) % replicaSet.Nodes.Length;
+            order[QueueTo(replicaSet.Nodes[at], channel).IsHealthy ? first++ : --last] = at;
+        }
+
+        return order;
+    }
+
+    private sealed class Waiter(bool keepsRecord)
+        : TaskCompletionSource<CopyAnswer?>(TaskCreationOptions.RunContinuationsAsynchronously), IReplicaWaiter
+    {
+        public void OnResponse(int replicaIndex, CopyAnswer? response) => TrySetResult(
+            !keepsRecord && response is { Record.Length: > 1 } received
+                ? received with { Record = received.Record[..1].ToArray() }
+                : response);
+
+        public void OnDelay(int replicaIndex, bool isDown)
+        {
+            // No other replica could respond instead, so keep waiting.
+        }
+    }
+}

@@ -1,0 +1,241 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Storage.Copies;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// Serves the requests to this node's replica of the tables without a leader. They arrive in frames from other nodes,
+/// or directly from this node. All writes of a frame are applied together, and share one sync.
+/// </summary>
+/// <param name="services">The shared services.</param>
+/// <param name="entropy">Knows which comparisons have finished.</param>
+/// <param name="transition">Prepares for gaining or losing the vote.</param>
+/// <param name="delivery">Knows whether this node has rows that the voters may lack.</param>
+/// <param name="jobs">Fills and compares partitions.</param>
+/// <param name="wakeMaintenance">Starts the comparisons that are due.</param>
+internal sealed class ReplicaServer(
+    CopyParts services, AntiEntropy entropy, VoteTransition transition, LearnerDelivery delivery, PartitionJobs jobs, Action wakeMaintenance)
+{
+    /// <summary>
+    /// The maximum bytes of records in one response frame. The sender repeats the requests that don't fit.
+    /// </summary>
+    private const long MaxResponseBytes = 2 << 20;
+
+    /// <summary>Serves a frame from another node.</summary>
+    public async ValueTask<byte[]> RespondAsync(ReadOnlyMemory<byte> body)
+    {
+        var (gossipState, requests) = ReplicaFrames.DecodeRequests(body);
+        var sender = await services.Guard.ReceiveAsync(gossipState).ConfigureAwait(false);
+        var abandonedTables = sender is null || services.Gossip.State.Losses.IsEmpty
+            ? []
+            : services.Abandoned.UnknownTo(sender.Node, services.Guard.GossipStateOf(gossipState));
+        var responses = await RespondAsync(requests, abandonedTables).ConfigureAwait(false);
+        // Send the gossip state from after the writes: a comparison under newer members may have scanned past these
+        // rows before they were written.
+        var frame = ReplicaFrames.EncodeResponses(services.Guard.EncodeFor(sender?.Node), responses);
+        services.Guard.RememberMark(sender);
+        return frame;
+    }
+
+    /// <summary>Sends requests to any node's replica, including this node's.</summary>
+    /// <returns>The responses; null if one is missing or is a rejection.</returns>
+    public async Task<CopyAnswer[]?> RequestAsync(
+        string node, IEnumerable<CopyRequest> requests, CancellationToken stop,
+        PeerChannel channel = PeerChannel.CopyComparisons,
+        bool keepsRecords = true)
+    {
+        if (node != services.Options.Node)
+        {
+            return await services.Peers.RequestAllAsync(node, requests, stop, channel, keepsRecords).ConfigureAwait(false);
+        }
+
+        if (services.Gossip.FormerHistory is not null)
+        {
+            return null;
+        }
+
+        var responses = await RespondAsync([.. requests], abandonedTables: []).ConfigureAwait(false);
+        return Array.TrueForAll(responses, response => response.IsDone)
+            ? Array.ConvertAll(responses, response => response with { Disk = services.Local.Open().Origin })
+            : null;
+    }
+
+    /// <summary>
+    /// Whether rows that must be set aside block a request. Any such table blocks a ping: otherwise a sweep would
+    /// advance, and the loss would be forgotten.
+    /// </summary>
+    private bool IsBlocked(ReplicaRequestKind kind, long table) =>
+        kind == ReplicaRequestKind.Ping ? services.Abandoned.BlocksAny : services.Abandoned.Blocks(table);
+
+    /// <summary>
+    /// Serves requests. <paramref name="abandonedTables"/> lists the tables that have abandoned the sender's disk.
+    /// </summary>
+    private async ValueTask<CopyAnswer[]> RespondAsync(CopyRequest[] requests, long[] abandonedTables)
+    {
+        await services.Gossip.PersistAsync().ConfigureAwait(false);
+        var responses = new CopyAnswer[requests.Length];
+var writes = new List<CopyWrite>();
+var merges = new List<(int, IncomingMerge)>();
+var responseBytes = 0L;
+        for (var at = 0; at < requests.Length; at++)
+        {
+            var request = requests[at];
+var table = StorageKeys.TableOf(requests[at].StorageKey);
+            if (request.Kind is ReplicaRequestKind.Layout or ReplicaRequestKind.Disk)
+            {
+#if CHAOS
+                responses[at] = request.Kind == ReplicaRequestKind.Layout ? services.Layouts.Respond(request) : default;
+#endif
+                continue;
+            }
+
+            if (services.Tables.IsDropped(table))
+            {
+                await services.Local.PersistDropAsync(table).ConfigureAwait(false);
+                responses[at] = CopyAnswer.Reject(ReplicaRejection.TableGone);
+                continue;
+            }
+
+            if (IsBlocked(request.Kind, table) || abandonedTables.Contains(table))
+            {
+                responses[at] = CopyAnswer.Reject(ReplicaRejection.NotYet);
+                continue;
+            }
+
+            var replica = await services.Local.OpenAsync(table).ConfigureAwait(false);
+            if (request.Kind == ReplicaRequestKind.Write)
+            {
+                var merge = services.PrepareMerge(request);
+                merges.Add((at, merge));
+                writes.Add(merge.Write);
+            }
+            else if (request.Kind == ReplicaRequestKind.Forget)
+            {
+                responses[at] = CopyAnswer.Kept;
+                writes.Add(Forget(request.StorageKey, request.Known));
+            }
+            else if (responseBytes > MaxResponseBytes)
+            {
+                responses[at] = CopyAnswer.Reject(ReplicaRejection.TooMuch);
+            }
+            else
+            {
+                // Read the completeness first, so that it holds for the rows that are read afterwards.
+                var completeness = replica.Tables.CompletenessOf(StorageKeys.PartitionOf(request.StorageKey));
+                var response = request.Kind == ReplicaRequestKind.Read
+                    ? Read(replica, request)
+                    : await ServeQueryAsync(replica, table, request).ConfigureAwait(false);
+                var exceedsFrame = responseBytes > 0 && responseBytes + response.Record.Length > MaxResponseBytes;
+                responses[at] = exceedsFrame
+                    ? CopyAnswer.Reject(ReplicaRejection.TooMuch)
+                    : response with { Completeness = completeness };
+                responseBytes += response.Record.Length;
+            }
+        }
+
+        await services.Local.Open().ApplyAsync(writes).ConfigureAwait(false);
+        foreach (var (at, merge) in merges)
+        {
+            responses[at] = merge.Response;
+        }
+
+        RespondWithLayoutsAndDisk(requests, responses);
+        return responses;
+    }
+
+    /// <summary>
+    /// Serves the layout and disk requests. This runs after the sync, because a new owner may have scanned past these
+    /// rows before they were written, and the sender must then learn of the move.
+    /// </summary>
+    private void RespondWithLayoutsAndDisk(CopyRequest[] requests, CopyAnswer[] responses)
+    {
+        for (var at = 0; at < requests.Length; at++)
+        {
+#if CHAOS
+            if (responses[at].IsDone && StateMachine.Mutant.Is(StateMachine.PlacementMutants.StepBeforeSync))
+            {
+                continue;
+            }
+#endif
+            if (requests[at].Kind == ReplicaRequestKind.Layout)
+            {
+                responses[at] = services.Layouts.Respond(requests[at]);
+            }
+            else if (requests[at].Kind == ReplicaRequestKind.Disk)
+            {
+                var options = services.Options;
+                responses[at] = new DiskReply(
+                    services.Local.Open().Origin, options.Weight, options.IsDiskLow(), options.Zone ?? options.Node).ToResponse();
+            }
+        }
+    }
+
+    private CopyAnswer Read(LocalReplica replica, in CopyRequest request)
+    {
+        var record = replica.Find(request.StorageKey);
+        if (WriteAttempt.Read(request.Record.Span) is { } attempt && !services.Local.Attempts.TryRead(attempt, record.Span))
+        {
+            return CopyAnswer.Reject(ReplicaRejection.Superseded);
+        }
+
+        return ReplicaRecord.HashOf(record.Span) == request.Known ? CopyAnswer.Same : CopyAnswer.WithRecord(record);
+    }
+
+    private CopyWrite Forget(byte[] storageKey, ulong hash) => new(storageKey, stored =>
+    {
+        if (ReplicaRecord.HashOf(stored.Span) != hash)
+        {
+            return stored;
+        }
+
+        services.Metrics.Forgotten.Add();
+        return default;
+    });
+
+    private async ValueTask<CopyAnswer> ServeQueryAsync(LocalReplica replica, long table, CopyRequest request)
+    {
+        var partition = StorageKeys.PartitionOf(request.StorageKey);
+        var rest = PlaceRange.Of(partition) with { From = request.StorageKey };
+        switch (request.Kind)
+        {
+            case ReplicaRequestKind.Compare or ReplicaRequestKind.CompareBack:
+                return CopyPage.RespondToCompare(replica, request);
+            case ReplicaRequestKind.State:
+                return CopyAnswer.WithRecord(CopyState.Count(replica, rest, services.Clock.Now));
+            case ReplicaRequestKind.Conflicts:
+                var open = StorageKeys.IsPlaced(partition)
+                    ? PartitionList.FindOpen(replica, request.StorageKey, (int)request.Known)
+                    : replica.Conflicts.First(replica, rest, CopyPage.MaxRows);
+                return CopyAnswer.WithRecord(
+                    RowHashes.Write([.. open.Select(storageKey => new KeptRow(storageKey, []))], isComplete: true));
+            case ReplicaRequestKind.Ping:
+                await replica.DrainAsync().ConfigureAwait(false);
+                return new PingReply(services.Clock.Now, delivery.IsPending(services.Gossip.Membership)).ToResponse();
+            case ReplicaRequestKind.Fence:
+                services.Layouts.Learn(table, request.Record.Span);
+                await services.Layouts.PersistAsync(table).ConfigureAwait(false);
+                await replica.DrainAsync().ConfigureAwait(false);
+                return CopyAnswer.Kept;
+            case ReplicaRequestKind.Fill or ReplicaRequestKind.Repair:
+                return jobs.Respond(request);
+            case ReplicaRequestKind.Strays:
+                return HintedRowDelivery.Respond(replica, partition);
+            case ReplicaRequestKind.List:
+                return PartitionList.Respond(replica, request);
+            case ReplicaRequestKind.Repeat:
+                return CopyAnswer.WithRecord(services.Local.Attempts.Announce(request.Record.Span));
+            case ReplicaRequestKind.AcceptLoss:
+                await replica.ChangeTablesAsync(tables => tables.Has(table) ? tables.With(table, Completeness.Complete) : tables).ConfigureAwait(false);
+                return CopyAnswer.Kept;
+            case ReplicaRequestKind.Settled or ReplicaRequestKind.Prepare:
+                // The request names the newest table, which this node may not know yet.
+                var isDone = services.Tables.Leaderless.Any(known => known.Created == table)
+                    && (request.Kind == ReplicaRequestKind.Settled ? entropy.IsCaughtUp(services.Gossip.Membership) : transition.Prepare(services.Gossip.Membership));
+                wakeMaintenance();
+                return isDone ? CopyAnswer.Same : CopyAnswer.Reject(ReplicaRejection.NotYet);
+            default:
+                throw new InvalidDataException($"no replica is asked question {request.Kind}");
+        }
+    }
+}

@@ -1,0 +1,178 @@
+using RaftCluster.StateMachine.Copies;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// An in-memory index of the rows of a replica that have several versions, so that listing conflicts needs no full
+/// scan. After a start, each partition is scanned once to fill it. A partition with more such rows than fit is scanned
+/// for each request instead.
+/// </summary>
+/// <param name="maxBytes">The memory limit.</param>
+internal sealed class ConflictIndex(long maxBytes = 16 << 20)
+{
+    /// <summary>The approximate memory of an entry, apart from its key.</summary>
+    private const int Overhead = 72;
+
+    private readonly Lock _gate = new();
+    private readonly SortedSet<byte[]> _keys = new(StorageKeyComparer.Instance);
+    private readonly HashSet<long> _scanned = [];
+    private readonly Dictionary<long, long> _found = [];
+    private readonly HashSet<long> _overflowed = [];
+    private long _bytes;
+    private long _overflowResets;
+    private volatile int _count;
+
+    /// <summary>How many rows are indexed.</summary>
+    public int Count => _count;
+
+    /// <summary>How often a row of a table has acquired several versions.</summary>
+    public long FoundIn(long table)
+    {
+        lock (_gate)
+        {
+            return _found.GetValueOrDefault(table);
+        }
+    }
+
+    /// <summary>Whether a partition was scanned completely.</summary>
+    public bool IsScanned(long partition)
+    {
+        lock (_gate)
+        {
+            return _scanned.Contains(partition);
+        }
+    }
+
+    /// <summary>Updates the index for a row's new record. Called once the store has it.</summary>
+    public void Update(byte[] storageKey, ReadOnlyMemory<byte> record)
+    {
+        var isOpen = ReplicaRecord.CountOf(record.Span) > 1;
+        if (!isOpen && _count == 0)
+        {
+            return;
+        }
+
+        lock (_gate)
+        {
+            if (isOpen ? Add(storageKey) : Remove(storageKey))
+            {
+                var table = StorageKeys.TableOf(storageKey);
+                _found[table] = _found.GetValueOrDefault(table) + (isOpen ? 1 : 0);
+            }
+        }
+    }
+
+    /// <summary>Scans a partition to fill the index, unless that was done.</summary>
+    public void Fill(LocalReplica replica, long partition, CancellationToken stop)
+    {
+        var from = StorageKeys.Of(partition, []);
+var to = StorageKeys.Of(partition + 1, []);
+        var overflowResets = Volatile.Read(ref _overflowResets);
+        while (!IsScanned(partition) && replica.Read(from, to, 1000, 4 << 20) is { Count: > 0 } page)
+        {
+            stop.ThrowIfCancellationRequested();
+            foreach (var row in page.Where(static row => ReplicaRecord.CountOf(row.Record) > 1))
+            {
+                Add(row.StorageKey);
+                if (ReplicaRecord.CountOf(replica.Find(row.StorageKey).Span) <= 1)
+                {
+                    // It was written since the page was read.
+                    Update(row.StorageKey, default);
+                }
+            }
+
+            from = [.. page[^1].StorageKey, 0];
+        }
+
+        lock (_gate)
+        {
+            // If the overflow flags were cleared meanwhile, rows of this scan may be missing unnoticed.
+            if (overflowResets == _overflowResets)
+            {
+                _scanned.Add(partition);
+            }
+        }
+    }
+
+    /// <summary>The first rows with several versions in a range of one partition.</summary>
+    public byte[][] First(LocalReplica replica, PlaceRange range, int maxRows)
+    {
+        var partition = StorageKeys.PartitionOf(range.From);
+        Fill(replica, partition, CancellationToken.None);
+        lock (_gate)
+        {
+            if (_scanned.Contains(partition) && !_overflowed.Contains(partition))
+            {
+                return [.. _keys.GetViewBetween(range.From, range.To).Take(maxRows)];
+            }
+        }
+
+        var found = new List<byte[]>();
+        while (found.Count < maxRows && !range.IsEmpty)
+        {
+            var page = CopyPage.Read(replica, range);
+            found.AddRange(
+                page.Rows.Where(static row => ReplicaRecord.CountOf(row.Record) > 1).Select(static row => row.StorageKey));
+            range = range.After(page.Range);
+        }
+
+        return [.. found.Take(maxRows)];
+    }
+
+    /// <summary>Removes a dropped table.</summary>
+    public void Drop(long table)
+    {
+        lock (_gate)
+        {
+            _keys.RemoveWhere(storageKey => StorageKeys.TableOf(storageKey) == table);
+            _count = _keys.Count;
+_bytes = _keys.Sum(storageKey => (long)Overhead + storageKey.Length);
+            _scanned.RemoveWhere(partition => StorageKeys.TableOf(partition) == table);
+            _overflowed.RemoveWhere(partition => StorageKeys.TableOf(partition) == table);
+        }
+    }
+
+    /// <returns>Whether the row was not yet in the index.</returns>
+    private bool Add(byte[] storageKey)
+    {
+        lock (_gate)
+        {
+            if (_keys.Contains(storageKey))
+            {
+                return false;
+            }
+
+            if (_bytes >= maxBytes)
+            {
+                _overflowed.Add(StorageKeys.PartitionOf(storageKey));
+                return true;
+            }
+
+            _keys.Add(storageKey);
+            _count = _keys.Count;
+_bytes = _bytes + Overhead + storageKey.Length;
+            return true;
+        }
+    }
+
+    /// <summary>Called under the lock.</summary>
+    private bool Remove(byte[] storageKey)
+    {
+        if (!_keys.Remove(storageKey))
+        {
+            return false;
+        }
+
+        _count = _keys.Count;
+_bytes = _bytes - Overhead - storageKey.Length;
+        if (_bytes < maxBytes / 2 && _overflowed.Count > 0)
+        {
+            // There is capacity again, so the overflowed partitions are scanned once more.
+            _scanned.ExceptWith(_overflowed);
+            _overflowed.Clear();
+            _overflowResets++;
+        }
+
+        return true;
+    }
+}

@@ -1,0 +1,167 @@
+using System.Runtime.InteropServices;
+using RaftCluster.StateMachine.Copies;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <content>
+/// The metadata that detects a rollback of the folder, and the list of dropped tables. Each opening of the folder is a
+/// run. Other nodes remember this replica's <see cref="FolderMark"/>, and send it back to be checked.
+/// </content>
+internal sealed partial class LocalReplica
+{
+    private const int MaxRuns = 32;
+    private const int MaxDrops = 64;
+
+    private static readonly byte[] _runsKey = "runs"u8.ToArray();
+    private static readonly byte[] _firstRunKey = "born"u8.ToArray();
+    private static readonly byte[] _marksKey = "marks"u8.ToArray();
+    private static readonly byte[] _neverMetPeerKey = "unheard"u8.ToArray();
+    private static readonly byte[] _droppedKey = "dropped"u8.ToArray();
+
+    /// <summary>The most recent runs, oldest first.</summary>
+    private FolderRun[] _runs = [];
+    private long _written;
+
+    /// <summary>A run id above those of all runs of this node's earlier disks.</summary>
+    private ulong _firstRunId;
+
+    /// <summary>How far this replica has written. All of that is on disk.</summary>
+    public FolderMark Mark => new(Origin, _runs[^1].Id, Volatile.Read(ref _written));
+
+    /// <summary>The other members' marks, as <see cref="StorePeerMarksAsync"/> stored them.</summary>
+    public byte[] StoredPeerMarks => _store.FindMetadata(_marksKey) ?? [];
+
+    /// <summary>
+    /// Whether it has had no contact with another replica since it was created, so that all its rows are its own
+    /// writes.
+    /// </summary>
+    public bool HasNeverMetPeer { get; private set; }
+
+    /// <summary>The most recent tables whose requests it has rejected because they were dropped.</summary>
+    public long[] Dropped => MemoryMarshal.Cast<byte, long>(_store.FindMetadata(_droppedKey)).ToArray();
+
+    /// <summary>
+    /// Whether the folder lacks writes from before a mark that this node once reported, and so was rolled back.
+    /// </summary>
+    public bool IsBehindMark(FolderMark mark)
+    {
+        if (mark.Disk != Origin)
+        {
+            // The mark is of another disk. It proves a rollback if that disk served this node after this one was
+            // created.
+            return mark.Position > 0 && mark.Run > Volatile.Read(ref _firstRunId);
+        }
+
+        // A run that the folder does not know is either older than all that it knows, or was lost.
+        var next = Array.FindIndex(_runs, run => run.Id == mark.Run) + 1;
+        return mark.Position > (next < _runs.Length ? _runs[next].OpenedAt : Volatile.Read(ref _written));
+    }
+
+    /// <summary>Replaces <see cref="StoredPeerMarks"/>, on the disk.</summary>
+    public Task StorePeerMarksAsync(byte[] marks) => EnqueueAsync([], () => StoreMetadata(_marksKey, marks));
+
+    /// <summary>Ends <see cref="HasNeverMetPeer"/>, on the disk.</summary>
+    public Task RecordPeerMetAsync() => EnqueueAsync([], () =>
+    {
+        StoreMetadata(_neverMetPeerKey, [0]);
+        HasNeverMetPeer = false;
+    });
+
+    /// <summary>Adds a table to <see cref="Dropped"/>, on the disk.</summary>
+    public Task RecordDropAsync(long table) => Dropped.Contains(table)
+        ? Task.CompletedTask
+        : EnqueueAsync([], () => StoreDropped([.. Dropped.Union([table]).TakeLast(MaxDrops)]));
+
+    /// <summary>Empties <see cref="Dropped"/>, on the disk.</summary>
+    public Task ForgetDropsAsync() => EnqueueAsync([], () => StoreDropped([]));
+
+    /// <summary>
+    /// Continues as a new disk that has the old one's rows. It counts for no read until it is refilled, and gets new
+    /// origins, so that no stamp claims to have seen the lost writes.
+    /// </summary>
+    /// <param name="mark">The mark that it lacks. Nothing happens if it was already renewed for that.</param>
+    /// <returns>Whether this call has renewed it.</returns>
+    public async Task<bool> RenewAsync(FolderMark mark)
+    {
+        var isRenewed = false;
+        await EnqueueAsync([], () =>
+        {
+            isRenewed = IsBehindMark(mark);
+            if (isRenewed)
+            {
+                Renew(Math.Max(NewRunId(), Math.Max(mark.Run, _runs[^1].Id)));
+            }
+        }).ConfigureAwait(false);
+        return isRenewed;
+    }
+
+    private byte[] NewId() => BitConverter.GetBytes(_machine.NextId());
+
+    /// <summary>The time in milliseconds, followed by 20 random bits.</summary>
+    private ulong NewRunId() =>
+        (ulong)((_machine.Clock.GetUtcNow().ToUnixTimeMilliseconds() << 20) | _machine.Random.NextInt64(1 << 20));
+
+    private void StoreDropped(long[] tables) => StoreMetadata(_droppedKey, MemoryMarshal.AsBytes(tables.AsSpan()).ToArray());
+
+    private void Renew(ulong firstRunId)
+    {
+        var origin = NewId();
+        var tables = _tables.States.Keys.Aggregate(_tables, (all, table) => all.With(table, Completeness.Incomplete));
+        var entry = new ReplicaEntry();
+        entry.Add(ReplicaChange.Note, _originKey, origin);
+        entry.Add(ReplicaChange.Note, _firstRunKey, BitConverter.GetBytes(firstRunId));
+        entry.Add(ReplicaChange.Note, _tablesKey, tables.Encode());
+        foreach (var table in tables.States.Keys)
+        {
+            var partitions = LayoutOf(table) is null
+                ? [table]
+                : Enumerable.Range(0, StorageKeys.MaxPartitions).Select(number => StorageKeys.Partition(table, number));
+            foreach (var name in partitions.Select(StorageKeys.MetadataKeyOf))
+            {
+                if (_store.FindMetadata(name) is { } metadata)
+                {
+                    entry.Add(ReplicaChange.Note, name, [.. NewId(), .. metadata.AsSpan(sizeof(ulong))]);
+                }
+            }
+        }
+
+        Store(entry);
+        _tables = tables;
+        Volatile.Write(ref _firstRunId, firstRunId);
+        Origin = BitConverter.ToUInt64(origin);
+    }
+
+    /// <summary>
+    /// Starts a run. A new replica gets a fresh id, because its predecessors may have written rows that it does not
+    /// have.
+    /// </summary>
+    private void StartRun()
+    {
+        _tables = CopiedTables.Read(_store.FindMetadata(_tablesKey));
+        var earlier = MemoryMarshal.Cast<byte, FolderRun>(_store.FindMetadata(_runsKey)).ToArray();
+        _runs = [.. earlier.TakeLast(MaxRuns - 1), new FolderRun(NewRunId(), _log.LastIndex)];
+        var entry = new ReplicaEntry();
+        entry.Add(ReplicaChange.Note, _runsKey, MemoryMarshal.AsBytes(_runs.AsSpan()));
+        if (_store.FindMetadata(_originKey) is not { } origin)
+        {
+            origin = NewId();
+            entry.Add(ReplicaChange.Note, _originKey, origin);
+            entry.Add(ReplicaChange.Note, _neverMetPeerKey, [1]);
+        }
+
+        if (_store.FindMetadata(_firstRunKey) is not { } firstRunId)
+        {
+            firstRunId = BitConverter.GetBytes(_runs[^1].Id);
+            entry.Add(ReplicaChange.Note, _firstRunKey, firstRunId);
+        }
+
+        Store(entry);
+        _firstRunId = BitConverter.ToUInt64(firstRunId);
+        Origin = BitConverter.ToUInt64(origin);
+        HasNeverMetPeer = _store.FindMetadata(_neverMetPeerKey) is [1];
+    }
+
+    /// <summary>One time that the folder was opened, with the last entry that its log had then.</summary>
+    [StructLayout(LayoutKind.Sequential)]
+    private readonly record struct FolderRun(ulong Id, long OpenedAt);
+}

@@ -1,0 +1,218 @@
+using RaftCluster.Node.Consensus.Log;
+using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <content>The writer thread, which turns the queued changes into log entries and applies them.</content>
+internal sealed partial class LocalReplica
+{
+    /// <summary>A log entry ends with the record that brings it to this many bytes.</summary>
+    private const long MaxEntryBytes = 4 << 20;
+
+    /// <summary>Called under the lock.</summary>
+    private void WakeWriter()
+    {
+        if (_machine.ScheduleWrites is not { } schedule)
+        {
+            Monitor.Pulse(_gate);
+        }
+        else if (!_isScheduled)
+        {
+            _isScheduled = true;
+            schedule(RunOnce);
+        }
+    }
+
+    /// <summary>One iteration of <see cref="Run"/>, for an environment that gives the writer no thread.</summary>
+    private void RunOnce()
+    {
+        var batches = new List<CopyWrites>();
+        _isScheduled = false;
+        if (WaitForBatches(batches))
+        {
+            Write(batches);
+        }
+
+        if (_stopping && !_isScheduled)
+        {
+            _stopped.TrySetResult();
+        }
+    }
+
+    private void Run()
+    {
+        var batches = new List<CopyWrites>();
+        try
+        {
+            while (WaitForBatches(batches))
+            {
+                Write(batches);
+                TruncateLogIfLong();
+            }
+        }
+        catch (StorageException failed)
+        {
+            _failed(failed);
+        }
+        catch (Exception ended) when (ended is LogFailedException or ObjectDisposedException)
+        {
+            // The process is exiting. No caller may be told that its write is on disk.
+        }
+        finally
+        {
+            lock (_gate)
+            {
+                _stopping = true;
+                batches.AddRange(_waiting);
+                _waiting.Clear();
+            }
+
+            batches.ForEach(batch => batch.OnCompleted(false));
+            _stopped.TrySetResult();
+        }
+    }
+
+    /// <summary>
+    /// Waits for queued changes, and moves them to <paramref name="batches"/>; false when the node is stopping and there
+    /// are none.
+    /// </summary>
+    private bool WaitForBatches(List<CopyWrites> batches)
+    {
+        lock (_gate)
+        {
+            while (_waiting.Count == 0)
+            {
+                if (_stopping)
+                {
+                    return false;
+                }
+
+                Monitor.Wait(_gate);
+            }
+
+            batches.AddRange(_waiting);
+            _waiting.Clear();
+            _waitingBytes = 0;
+            return true;
+        }
+    }
+
+    private void Write(List<CopyWrites> batches)
+    {
+        while (batches.Count > 0)
+        {
+            var changed = new Dictionary<byte[], ReadOnlyMemory<byte>>(batches.Count, StorageKeyComparer.Instance);
+            var end = 0;
+            // Combine batches into one entry, up to the size limit or the next exclusive action, which runs by itself.
+            for (var bytes = 0L; end < batches.Count && bytes < MaxEntryBytes && batches[end].ExclusiveAction is null; end++)
+            {
+                bytes += ComputeChanges(batches[end], changed);
+            }
+
+            if (changed.Count > 0)
+            {
+                Store(changed);
+            }
+            else if (end == 0)
+            {
+                batches[end++].ExclusiveAction!();
+            }
+
+            for (var at = 0; at < end; at++)
+            {
+                batches[at].OnCompleted(true);
+            }
+
+            batches.RemoveRange(0, end);
+        }
+    }
+
+    private void Store(CopiedTables tables)
+    {
+        if (tables == _tables)
+        {
+            return;
+        }
+
+        var entry = new ReplicaEntry();
+        entry.Add(ReplicaChange.Note, _tablesKey, tables.Encode());
+        foreach (var gone in _tables.States.Keys.Where(table => !tables.Has(table)))
+        {
+            entry.Add(ReplicaChange.DropTable, StorageKeys.Of(gone, []));
+        }
+
+        Store(entry);
+        foreach (var gone in _tables.States.Keys.Where(table => !tables.Has(table)))
+        {
+            Conflicts.Drop(gone);
+            Interlocked.Increment(ref _drops);
+        }
+
+        _tables = tables;
+    }
+
+    private long ComputeChanges(CopyWrites batch, Dictionary<byte[], ReadOnlyMemory<byte>> changed)
+    {
+        var bytes = 0L;
+var stored = 0L;
+        for (var at = 0; at < batch.Writes.Count; at++)
+        {
+            var (storageKey, change) = batch.Writes[at];
+            if (!_tables.Has(StorageKeys.TableOf(storageKey)))
+            {
+                continue;
+            }
+
+            if (!changed.TryGetValue(storageKey, out var current))
+            {
+                current = _store.Find(storageKey);
+            }
+
+            var next = change(current);
+            batch.Results?[at] = next;
+            if (!next.Equals(current))
+            {
+                changed[storageKey] = next;
+                bytes += storageKey.Length + next.Length;
+                CountGarbage(storageKey, current, next);
+            }
+
+            if (bytes - stored >= MaxEntryBytes)
+            {
+                // Small changes may merge into large records.
+                Store(changed);
+                changed.Clear();
+                stored = bytes;
+            }
+        }
+
+        return bytes;
+    }
+
+    private void Store(Dictionary<byte[], ReadOnlyMemory<byte>> changed)
+    {
+        var entry = new ReplicaEntry();
+        foreach (var (storageKey, record) in changed)
+        {
+            entry.Add(record.IsEmpty ? ReplicaChange.Remove : ReplicaChange.Put, storageKey, record.Span);
+        }
+
+        Store(entry);
+        Volatile.Write(ref _written, _log.LastIndex);
+        foreach (var (storageKey, record) in changed)
+        {
+            Conflicts.Update(storageKey, record);
+            CountWrite(storageKey);
+        }
+    }
+
+    private void Store(ReplicaEntry entry)
+    {
+        var bytes = entry.End();
+        var index = _log.LastIndex + 1;
+        var stored = _log.StoreAsync([new LogEntry(index, Term: 1, LogEntryKind.Command, bytes)], index, index);
+        _ = stored.IsCompleted ? stored.Result : stored.AsTask().GetAwaiter().GetResult();
+        _store.Apply(index, bytes);
+    }
+}

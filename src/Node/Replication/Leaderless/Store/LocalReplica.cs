@@ -1,0 +1,248 @@
+using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Platform.Space;
+using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Storage;
+using RaftCluster.StateMachine.Storage.Copies;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// This node's replica of the tables without a leader: a write-ahead log of its own, and a RocksDB store. One thread
+/// takes all queued changes, writes them as one log entry, syncs once, applies the entry and completes the callers. So
+/// readers see only what is on disk. Rows are addressed by storage key: a partition's id followed by the row's key.
+/// </summary>
+internal sealed partial class LocalReplica : IAsyncDisposable
+{
+    /// <summary>The name of its folder in the data folder.</summary>
+    public const string FolderName = FolderSizes.LeaderlessName;
+
+    private const int SegmentBytes = 8 << 20;
+
+    /// <summary>Above this many queued bytes, writers wait for the disk before they add more.</summary>
+    private const long MaxWaitingBytes = 16 << 20;
+
+    private static readonly byte[] _originKey = "origin"u8.ToArray();
+    private static readonly byte[] _tablesKey = "tables"u8.ToArray();
+    private static readonly byte[] _gossipKey = "facts"u8.ToArray();
+    private static readonly Task<ReadOnlyMemory<byte>[]> _nothing = Task.FromResult<ReadOnlyMemory<byte>[]>([]);
+
+    private readonly IRaftLog _log;
+    private readonly ReplicaStore _store;
+    private readonly Action<StorageException> _failed;
+    private readonly CopyMachine _machine;
+    private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly object _gate = new();
+    private readonly Queue<CopyWrites> _waiting = new();
+    private Task _truncating = Task.CompletedTask;
+    private volatile CopiedTables _tables = CopiedTables.None;
+    private long _waitingBytes;
+    private bool _stopping;
+    private bool _isScheduled;
+
+    private LocalReplica(IRaftLog log, ReplicaStore store, Action<StorageException> failed, CopyMachine machine)
+    {
+        _log = log;
+_store = store;
+_failed = failed;
+        _gaps = new KeyGaps(WritesIn);
+        _machine = machine;
+    }
+
+    /// <summary>Opens the replica in a data folder, or creates one there.</summary>
+    /// <param name="dataFolder">The data folder.</param>
+    /// <param name="failed">Called when the store has failed, so that the process must end.</param>
+    /// <param name="name">The name of its folder.</param>
+    /// <param name="machine">The environment; null for the real one.</param>
+    /// <exception cref="StorageException">The store or its log can't be used.</exception>
+    public static LocalReplica Open(
+        string dataFolder, Action<StorageException> failed, string name = FolderName, CopyMachine? machine = null)
+    {
+        machine ??= CopyMachine.Real;
+        var folder = Path.Combine(dataFolder, name);
+var isOpen = false;
+        var log = machine.OpenLog?.Invoke(Path.Combine(folder, "log")) ?? SegmentedLog.Open(
+            Path.Combine(folder, "log"),
+            new SegmentedLogOptions { SegmentBytes = SegmentBytes, MemoryBytes = 1 << 20 },
+            (code, why) =>
+            {
+                var fault = new StorageException(folder, code == ExitCode.Corrupt ? StorageFault.Corrupt : StorageFault.Disk, why);
+                if (!Volatile.Read(ref isOpen))
+                {
+                    throw fault;
+                }
+
+                failed(fault);
+            });
+        ReplicaStore? store = null;
+        try
+        {
+            var cache = MemoryPlan.OfProcess.ReplicaCache;
+            store = machine.OpenStore(
+                Path.Combine(folder, "rows"),
+                new RowStoreOptions { BlockCacheBytes = cache, WriteBufferBytes = 16 << 20, BackgroundJobs = 1 });
+            Replay(folder, log, store);
+            var replica = new LocalReplica(log, store, failed, machine);
+            replica.StartRun();
+#if CHAOS
+            replica.Origin = StateMachine.Mutant.Is(StateMachine.Mutant.OriginOutlivesStore) ? ReplicaRecord.HashOf(System.Text.Encoding.UTF8.GetBytes(dataFolder)) : replica.Origin;
+#endif
+            Volatile.Write(ref isOpen, true);
+            if (machine.ScheduleWrites is null)
+            {
+                new Thread(replica.Run) { IsBackground = true, Name = "leaderless" }.Start();
+            }
+
+            return replica;
+        }
+        catch
+        {
+            store?.Dispose();
+            log.DisposeAsync().AsTask().GetAwaiter().GetResult();
+            throw;
+        }
+    }
+
+    /// <summary>This replica's id, with which it stamps versions. It has kept all rows since it got this id.</summary>
+    public ulong Origin { get; private set; }
+
+    /// <summary>The index of rows that have several versions.</summary>
+    public ConflictIndex Conflicts { get; } = new();
+
+    /// <summary>The tables that it stores.</summary>
+    public CopiedTables Tables => _tables;
+
+    /// <summary>Whether too many writes that no caller waits for are queued for the disk.</summary>
+    public bool IsBacklogged => Volatile.Read(ref _waitingBytes) > MaxWaitingBytes;
+
+    /// <summary>The gossip state that [[NoteAsync(Func{byte[]})]] stored; null for none.</summary>
+    public byte[]? StoredGossip => _store.FindMetadata(_gossipKey);
+
+    /// <summary>The record of a row; empty if there is none.</summary>
+    public ReadOnlyMemory<byte> Find(byte[] storageKey) => ReadOrFail(storageKey, static (store, storageKey) => store.Find(storageKey));
+
+    /// <inheritdoc cref="ReplicaStore.Read"/>
+    public IReadOnlyList<KeptRow> Read(byte[] from, byte[] to, int max, long maxBytes, bool descending = false) =>
+        ReadOrFail(from, (store, first) => store.Read(first, to, max, maxBytes, descending));
+
+    /// <summary>The length of a row's record.</summary>
+    public int LengthOf(byte[] storageKey) => ReadOrFail(storageKey, static (store, storageKey) => store.LengthOf(storageKey));
+
+    /// <summary>How many bytes <see cref="Read"/> would return.</summary>
+    public long LengthOf(byte[] from, byte[] to, int max, long maxBytes, bool descending) =>
+        ReadOrFail(from, (store, first) => store.LengthOf(first, to, max, maxBytes, descending));
+
+    /// <summary>Queues a change of a row.</summary>
+    /// <param name="write">The change.</param>
+    /// <param name="onCompleted">Called on the writer's thread with whether the change is on disk.</param>
+    /// <param name="bytes">How much memory the change holds while it waits.</param>
+    public void Write(CopyWrite write, Action<bool> onCompleted, int bytes = 0) =>
+        Enqueue(new CopyWrites([write], onCompleted), bytes);
+
+    /// <summary>Changes rows, and keeps none of their records in memory.</summary>
+    /// <exception cref="ObjectDisposedException">The node is stopping.</exception>
+    public Task ApplyAsync(IReadOnlyList<CopyWrite> writes) =>
+        writes.Count == 0 ? _nothing : EnqueueAsync(writes, keepsResults: false);
+
+    /// <summary>Changes rows.</summary>
+    /// <returns>Their new records, once those are on the disk.</returns>
+    /// <exception cref="ObjectDisposedException">The node is stopping.</exception>
+    public Task<ReadOnlyMemory<byte>[]> WriteAsync(IReadOnlyList<CopyWrite> writes) => writes.Count == 0 ? _nothing : EnqueueAsync(writes);
+
+    /// <summary>Completes when all changes that are queued now are on disk.</summary>
+    public Task DrainAsync() => EnqueueAsync([]);
+
+    /// <summary>Changes which tables it stores, on disk. Removing a table deletes all its rows.</summary>
+    public Task ChangeTablesAsync(Func<CopiedTables, CopiedTables> change) => EnqueueAsync([], () => Store(change(_tables)));
+
+    /// <summary>Replaces <see cref="StoredGossip"/>, on the disk.</summary>
+    public Task StoreMetadataAsync(Func<byte[]> gossip) => EnqueueAsync([], () => StoreMetadata(_gossipKey, gossip()));
+
+    /// <summary>Reads the metadata under one of <see cref="MetadataKeys"/>; empty if it was never written.</summary>
+    public byte[] FindMetadata(byte[] name) => _store.FindMetadata(name) ?? [];
+
+    /// <summary>Replaces the metadata under one of <see cref="MetadataKeys"/>, on disk.</summary>
+    public Task StoreMetadataAsync(byte[] name, byte[] value) => EnqueueAsync([], () => StoreMetadata(name, value));
+
+    private T ReadOrFail<T>(byte[] storageKey, Func<ReplicaStore, byte[], T> read)
+    {
+        try
+        {
+            return read(_store, storageKey);
+        }
+        catch (StorageException failed)
+        {
+            _failed(failed);
+            throw;
+        }
+    }
+
+    private Task<ReadOnlyMemory<byte>[]> EnqueueAsync(
+        IReadOnlyList<CopyWrite> writes, Action? exclusiveAction = null, bool keepsResults = true)
+    {
+        var results = new ReadOnlyMemory<byte>[keepsResults ? writes.Count : 0];
+        var done = new TaskCompletionSource<ReadOnlyMemory<byte>[]>(TaskCreationOptions.RunContinuationsAsynchronously);
+        Enqueue(new CopyWrites(
+            writes,
+            isWritten => _ = isWritten
+                ? done.TrySetResult(results)
+                : done.TrySetException(new ObjectDisposedException(nameof(LocalReplica))),
+            keepsResults ? results : null,
+            exclusiveAction));
+        return done.Task;
+    }
+
+    private void Enqueue(in CopyWrites batch, int bytes = 0)
+    {
+        lock (_gate)
+        {
+            if (!_stopping)
+            {
+                _waiting.Enqueue(batch);
+                _waitingBytes += bytes;
+                WakeWriter();
+                return;
+            }
+        }
+
+        batch.OnCompleted(false);
+    }
+
+    /// <summary>Finishes the queued changes, and closes the files.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        lock (_gate)
+        {
+            _stopping = true;
+            WakeWriter();
+        }
+
+        await _stopped.Task;
+        await _truncating;
+        await _log.DisposeAsync();
+        _store.Dispose();
+    }
+
+    private static void Replay(string folder, IRaftLog log, ReplicaStore store)
+    {
+        const int max = 8 << 20;
+        if (store.Applied > log.LastIndex || store.Applied + 1 < log.FirstIndex)
+        {
+            throw new StorageException(folder, StorageFault.Corrupt, $"its rows stand at entry {store.Applied}, and its log has {log.FirstIndex} to {log.LastIndex}");
+        }
+
+        while (store.Applied < log.LastIndex)
+        {
+            foreach (var entry in log.Read(store.Applied + 1, log.LastIndex, max))
+            {
+                store.Apply(entry.Index, entry.Payload.Span);
+            }
+        }
+    }
+
+    private void StoreMetadata(byte[] name, byte[] value)
+    {
+        var entry = new ReplicaEntry();
+        entry.Add(ReplicaChange.Note, name, value);
+        Store(entry);
+    }
+}

@@ -1,0 +1,198 @@
+using System.Threading.Channels;
+using RaftCluster.StateMachine.Versions;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// The background loop for tables without a leader. It keeps this node's replica in line with the table definitions,
+/// and starts each job when it is due: comparisons, partition moves, tombstone sweeps and so on. Each job is a separate
+/// task, so a silent node blocks no other job. The loop sleeps until such a table exists.
+/// </summary>
+internal sealed class ReplicaMaintenance(
+    CopyParts services, AntiEntropy entropy, VoteTransition transition, LearnerDelivery delivery, TombstoneSweep sweep, SpaceReclaimer reclaimer,
+    PartitionMover mover, HintedRowDelivery hintedRows, FolderMerge merge, LostTables lost)
+    : IAsyncDisposable
+{
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>On a low disk, expired rows are swept this often instead of once per period.</summary>
+    private static readonly TimeSpan _sweepIntervalOnLowDisk = TimeSpan.FromSeconds(15);
+
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Channel<bool> _wakes = Channel.CreateBounded<bool>(1);
+    private readonly Dictionary<string, Task> _jobs = new(StringComparer.Ordinal);
+    private Task _running = Task.CompletedTask;
+    private long _sweptAt;
+    private volatile bool _hasGreeted;
+
+    /// <summary>Starts the loop.</summary>
+    public void Start() => _running = BackgroundTasks.RunAsync(
+        "leaderless upkeep", OnFailure.Restart, stop => Task.Run(() => RunAsync(stop), stop), _stopping.Token);
+
+    /// <summary>Makes the loop check for work now.</summary>
+    public void Wake() => _wakes.Writer.TryWrite(true);
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        await _running;
+        await Task.WhenAll(_jobs.Values);
+        _stopping.Dispose();
+    }
+
+    private async Task RunAsync(CancellationToken stop)
+    {
+        await _wakes.Reader.WaitToReadAsync(stop).ConfigureAwait(false);
+        _sweptAt = services.Time.GetTimestamp();
+        await using var timer = services.Time.CreateTimer(_ => Wake(), null, _pollInterval, _pollInterval);
+        while (await _wakes.Reader.ReadAsync(stop).ConfigureAwait(false))
+        {
+            if (!await services.Guard.AdoptAsync().ConfigureAwait(false))
+            {
+                // The folder is from before a recovery. The other members know which of its tables still belong to the
+                // cluster.
+                StartJobIfIdle("greeting", services.Witnesses.GreetAsync);
+                continue;
+            }
+
+            await SyncTablesAsync().ConfigureAwait(false);
+            NotifyWitnesses();
+            if (lost.IsDue)
+            {
+                StartJobIfIdle("lost tables", lost.RunAsync);
+            }
+
+            if (services.Abandoned.Pending.Any())
+            {
+                StartJobIfIdle("given-up rows", token => services.Abandoned.HandlePendingAsync(entropy.Forget, token));
+            }
+
+            var members = services.Gossip.Membership;
+            entropy.Prune();
+            foreach (var node in services.Gossip.Members.Where(node => node != services.Options.Node))
+            {
+                var includeVoterTables = (members.LocalIndex >= 0 || transition.IsPending(members)) && members.Nodes.Contains(node);
+                if (includeVoterTables || services.Tables.Placed.Count > 0)
+                {
+                    StartJobIfIdle($"compare {node}", token => entropy.CompareDueAsync(node, includeVoterTables, token));
+                }
+            }
+
+            foreach (var node in members.LocalIndex < 0 ? members.Nodes : [])
+            {
+                StartJobIfIdle($"deliver {node}", token => delivery.RunDueAsync(node, token));
+            }
+
+            StartJobIfIdle("index", IndexAsync);
+            StartJobIfIdle("strays", hintedRows.RunAsync);
+            if (services.Layouts.Rows.IsLeader)
+            {
+                StartJobIfIdle("moves", mover.RunAsync);
+            }
+
+            if (IsSweepDue())
+            {
+                StartJobIfIdle("sweep", SweepAsync);
+            }
+
+            if (services.Tables.Leaderless.Count > 0 && merge.IsDue)
+            {
+                StartJobIfIdle("merge", merge.RunAsync);
+            }
+
+            if (reclaimer.IsDue)
+            {
+                StartJobIfIdle("room", token => Task.Run(() => reclaimer.Reclaim(token), token));
+            }
+        }
+    }
+
+    private async Task SyncTablesAsync()
+    {
+        var replica = services.Local.Open();
+        foreach (var table in services.Tables.Leaderless)
+        {
+            await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
+            await (Partitions.ArePlaced(table)
+                ? services.Layouts.PersistAsync(table.Created).AsTask()
+                : entropy.UpdateCompletenessAsync(table.Created))
+                .ConfigureAwait(false);
+        }
+
+        foreach (var gone in replica.Tables.States.Keys.Where(services.Tables.IsGone))
+        {
+            await replica.DrainAsync().ConfigureAwait(false);
+            services.Isolated.SaveDropped(gone);
+            await replica.ChangeTablesAsync(tables => tables.Without(gone)).ConfigureAwait(false);
+        }
+
+        services.Layouts.Prune(services.Tables);
+        replica.PruneWrites(services.Tables.IsGone);
+        delivery.Prune();
+        await services.Gossip.PersistAsync().ConfigureAwait(false);
+        await services.Guard.PersistAsync().ConfigureAwait(false);
+        await services.Isolated.PersistAsync().ConfigureAwait(false);
+        if (services.Local.Attempts.TakeUnsaved() is { } retries)
+        {
+            await replica.StoreMetadataAsync(MetadataKeys.Retries, retries).ConfigureAwait(false);
+        }
+    }
+
+    private void NotifyWitnesses()
+    {
+        if (services.Tables.Leaderless.Count == 0)
+        {
+            return;
+        }
+
+        var isFirstPass = !_jobs.ContainsKey("first greeting");
+        if (!_hasGreeted)
+        {
+            StartJobIfIdle("first greeting", async stop =>
+            {
+                await services.Witnesses.GreetAsync(stop).ConfigureAwait(false);
+                _hasGreeted = true;
+            });
+        }
+
+        foreach (var node in isFirstPass ? [] : services.Witnesses.Outdated)
+        {
+            StartJobIfIdle($"mark {node}", token => services.Witnesses.ExchangeMarksAsync(node, token));
+        }
+    }
+
+    private async Task IndexAsync(CancellationToken stop)
+    {
+        foreach (var table in services.Tables.Leaderless.Where(table => table.Definition.Conflicts.KeepsConcurrentVersions()))
+        {
+            var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
+            foreach (var partition in Partitions.Of(table))
+            {
+                replica.Conflicts.Fill(replica, partition, stop);
+            }
+        }
+    }
+
+    private bool IsSweepDue() => services.Time.GetElapsedTime(Volatile.Read(ref _sweptAt)) is var since
+        && (since >= services.Options.CompareEvery || (since >= _sweepIntervalOnLowDisk && services.Options.IsDiskLow()));
+
+    private async Task SweepAsync(CancellationToken stop)
+    {
+        // The previous sweep may have finished since this one was found due.
+        if (IsSweepDue())
+        {
+            await sweep.RunAsync(stop).ConfigureAwait(false);
+            Volatile.Write(ref _sweptAt, services.Time.GetTimestamp());
+        }
+    }
+
+    private void StartJobIfIdle(string name, Func<CancellationToken, Task> job)
+    {
+        if (!_jobs.TryGetValue(name, out var before) || before.IsCompleted)
+        {
+            // A job that fails is due again in the next iteration.
+            _jobs[name] = BackgroundTasks.QueueJobAsync($"leaderless {name}", () => job(_stopping.Token));
+        }
+    }
+}

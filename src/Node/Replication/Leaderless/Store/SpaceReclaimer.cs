@@ -1,0 +1,86 @@
+using RaftCluster.StateMachine.Storage.Copies;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// Keeps this node's replica within the disk budget, and reclaims the space of dropped tables and removed rows by
+/// having RocksDB rewrite its files.
+/// </summary>
+internal sealed class SpaceReclaimer
+{
+    /// <summary>Less garbage than this is not worth reading all rows.</summary>
+    private const long MinGarbageBytes = 64 << 10;
+
+    private static readonly TimeSpan _pause = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _pauseWhenLow = TimeSpan.FromSeconds(2);
+
+    private readonly CopyParts _services;
+
+    // An earlier process may have left any amount of garbage, so the first check acts as if a table had been dropped.
+    private Garbage _garbageAtLastReclaim = new(0, 0, 0, Drops: -1);
+    private long _checkedAt;
+
+    /// <summary>Registers the replica with the disk budget.</summary>
+    public SpaceReclaimer(CopyParts services)
+    {
+        _services = services;
+_checkedAt = services.Time.GetTimestamp();
+        services.Options.Budget.Add(
+            () => WhileOpen(static files => files.WorkingSpace),
+            freeBytes => WhileOpen(files =>
+            {
+                files.SetAvailableSpace(freeBytes);
+                return 0;
+            }));
+    }
+
+    /// <summary>Whether it is time for <see cref="Reclaim(CancellationToken)"/>.</summary>
+    public bool IsDue => _services.Time.GetElapsedTime(_checkedAt) >= (_services.Options.IsDiskLow() ? _pauseWhenLow : _pause);
+
+    /// <summary>
+    /// Reclaims space if enough was removed since the last time. It may take as long as rewriting all rows.
+    /// </summary>
+    public void Reclaim(CancellationToken stop) => _ = _services.Options.Budget.TryReclaim(() =>
+    {
+        var isFinished = Reclaim(_services.Local.Open(), _services.Options, stop);
+        _checkedAt = _services.Time.GetTimestamp();
+        return isFinished;
+    });
+
+    private bool Reclaim(LocalReplica replica, LeaderlessOptions options, CancellationToken stop)
+    {
+        var garbage = replica.Garbage;
+var isLow = options.IsDiskLow();
+        // RocksDB eventually discards overwritten records by itself. Only a low disk can't wait for that.
+        var gain = isLow ? garbage.Replaced - _garbageAtLastReclaim.Replaced : garbage.Shrunk - _garbageAtLastReclaim.Shrunk;
+        var isWorthIt = garbage.Drops != _garbageAtLastReclaim.Drops
+            || (gain >= MinGarbageBytes && gain >= replica.Files.RawBytes / (isLow ? 32 : 4));
+        if (!isWorthIt && garbage.Removed - _garbageAtLastReclaim.Removed < ReplicaStore.DenseRemovals)
+        {
+            return true;
+        }
+
+        if (!replica.Files.CanFlush(options.FreeBytes()))
+        {
+            return false;
+        }
+
+        replica.FlushAndTruncateLog();
+        var isFinished = !isWorthIt || replica.Files.ReclaimSpace(options.FreeBytes, isLow, stop);
+        _garbageAtLastReclaim = isWorthIt && isFinished ? garbage : _garbageAtLastReclaim with { Removed = garbage.Removed };
+        return isFinished;
+    }
+
+    private long WhileOpen(Func<ReplicaStore, long> query)
+    {
+        try
+        {
+            return _services.Local.Current is { } replica ? query(replica.Files) : 0;
+        }
+        catch (ObjectDisposedException)
+        {
+            // The node is stopping, and its disk budget still polls for a moment.
+            return 0;
+        }
+    }
+}

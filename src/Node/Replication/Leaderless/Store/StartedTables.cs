@@ -1,0 +1,68 @@
+using System.Globalization;
+using System.Text;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// Lists the tables for which this node may have acknowledged writes, in a file outside the replica's folder. Without
+/// it, a replica that has lost a table could not be told from one that has just learned of the table. Thread-safe.
+/// </summary>
+internal sealed class StartedTables(string dataFolder)
+{
+    private readonly string _path = Path.Combine(dataFolder, LocalReplica.FolderName + ".made");
+    private readonly Lock _gate = new();
+    private HashSet<string>? _tables;
+
+    /// <summary>Whether a table is listed. Its id is the revision that created it.</summary>
+    public bool Has(long table) => WithLines(tables => tables.Contains(Name(table)));
+
+    /// <summary>Adds tables; they are on the disk when this returns.</summary>
+    public void Add(IEnumerable<long> more) => Change(tables => tables.UnionWith(more.Select(Name)));
+
+    /// <summary>Whether <see cref="AddHistory"/> was called for a history.</summary>
+    public bool HasHistory(ulong history) => WithLines(lines => lines.Contains(NameOfHistory(history)));
+
+    /// <summary>
+    /// Records that a folder here names this history reliably (see <see cref="FolderNote.IsExact"/>). Older versions
+    /// leave the line unchanged.
+    /// </summary>
+    public void AddHistory(ulong history) => Change(lines => lines.Add(NameOfHistory(history)));
+
+    /// <summary>Removes some tables.</summary>
+    public void Remove(Func<long, bool> isLost) => Change(tables => tables.RemoveWhere(
+        name => long.TryParse(name, CultureInfo.InvariantCulture, out var table) && isLost(table)));
+
+    private void Change(Action<HashSet<string>> change) => WithLines(tables =>
+    {
+        var before = tables.Count;
+        change(tables);
+        if (tables.Count != before)
+        {
+            DurableFile.Replace(_path, Encoding.ASCII.GetBytes(string.Join('\n', tables) + '\n'));
+        }
+
+        return true;
+    });
+
+    private static string Name(long table) => table.ToString(CultureInfo.InvariantCulture);
+
+    private static string NameOfHistory(ulong history) =>
+        string.Create(CultureInfo.InvariantCulture, $"history {history:x16}");
+
+    private bool WithLines(Func<HashSet<string>, bool> act)
+    {
+        lock (_gate)
+        {
+            try
+            {
+                return act(_tables ??= File.Exists(_path) ? [.. File.ReadAllLines(_path)] : []);
+            }
+            catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
+            {
+                throw new StorageException(dataFolder, StorageFault.Disk, failed.Message, failed);
+            }
+        }
+    }
+}

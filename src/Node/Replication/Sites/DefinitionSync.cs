@@ -1,0 +1,267 @@
+using System.Collections.Immutable;
+using System.Text;
+using System.Text.Json;
+using RaftCluster.Node.Core.Tables;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>A table on whose definition two sites agree.</summary>
+/// <param name="Local">The table in this cluster.</param>
+/// <param name="RemoteDefinition">Its definition at the other site.</param>
+/// <param name="Advertised">Everything that the other site advertised about it.</param>
+internal sealed record LinkedTable(Table Local, TableDefinition RemoteDefinition, ToldTable Advertised)
+{
+    /// <summary>The record that marks it as copied.</summary>
+    public CopiedTable Copy => new(Local.Name, Local.Definition.Sharing.Base, RemoteDefinition.Sharing.Base);
+}
+
+/// <summary>
+/// Reconciles the local table definitions with those that another site advertises in each page. It creates missing
+/// tables, and adopts definitions with a higher edition. Only a table's owner, the first of its sites, normally changes
+/// the definition. If two definitions are incompatible, the table is not replicated.
+/// </summary>
+/// <param name="local">This cluster.</param>
+internal sealed class DefinitionSync(LocalSite local)
+{
+    private readonly LineageTracker _lineages = new(local);
+    private readonly Dictionary<string, (long Revision, TableDefinition Theirs)> _agreed = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, (string Text, TableDefinition Definition)> _read = new(StringComparer.Ordinal);
+
+    /// <summary>Creates the tables that this site lacks, and adopts newer definitions.</summary>
+    /// <returns>The tables that can be replicated, and the first reason why another one can't start.</returns>
+    /// <exception cref="LinkException">
+    /// A table that is already followed differs. Nothing may be applied then, because its changes would be skipped.
+    /// </exception>
+    public async Task<(List<LinkedTable> Tables, LinkException? Problem)> DefineAsync(OwnSite self, SiteRow site, PageHead head, CancellationToken stop)
+    {
+        if (_read.Count > head.Tables.Length)
+        {
+            // Otherwise the definitions of tables that are no longer advertised would accumulate.
+            _read.Clear();
+            _agreed.Clear();
+            _lineages.Forget();
+        }
+
+        var tables = new List<LinkedTable>();
+var problem = (LinkException?)null;
+        var copies = site.Copied.ToDictionary(static copy => copy.Table, StringComparer.Ordinal);
+        foreach (var advertised in head.Tables)
+        {
+            var copy = copies.GetValueOrDefault(advertised.Name);
+            var (linked, fault) = await DefineOneAsync(self, site, head, advertised, copy, stop);
+            problem ??= fault;
+            if (linked is not null)
+            {
+                tables.Add(linked);
+            }
+        }
+
+        return (tables, problem ?? Departures.FindSilence(site, head) ?? FindTimeAhead(tables));
+    }
+
+    /// <summary>
+    /// Adopts changes of the homes (which site writes which rows). Everything that the other site wrote before it
+    /// changed them must have arrived.
+    /// </summary>
+    public async Task AdoptHomesAsync(LinkedTable table, string self, string remoteSite, CancellationToken stop)
+    {
+        var mine = table.Local.Definition;
+        if (!mine.Homes.IsEmpty && HomeDefinition.Merge(
+            mine.Homes, table.RemoteDefinition.Homes, self, remoteSite, mine.Sites) is var merged && !merged.SequenceEqual(mine.Homes))
+        {
+            _ = await local.DefineAsync(table.Local.Name, table.Local, mine with { Homes = merged }, stop);
+        }
+    }
+
+    /// <summary>Whether rows that were written under one definition can be read under a later one.</summary>
+    private static bool CanFollow(TableDefinition older, TableDefinition newer, bool hasJoined) =>
+        // The owner has checked each single change of the columns, and several changes can do what one can't.
+        DefinitionChange.Decide(hasJoined && older.IsFree == newer.IsFree
+            ? older with { Columns = newer.Columns }
+            : older, newer, out _) is null;
+
+    /// <returns>The table if it is shared, or else why it can't start; neither if it is ignored.</returns>
+    private async ValueTask<(LinkedTable? Table, LinkException? Problem)> DefineOneAsync(
+        OwnSite self, SiteRow site, PageHead head, ToldTable advertised, CopiedTable? copy, CancellationToken stop)
+    {
+        var known = TableNames.IsValid(advertised.Name)
+            ? local.FindTable(advertised.Name)
+            : throw new LinkException(LinkReason.Malformed, $"it shares '{advertised.Name}', which is not a valid table name");
+        var isFollowed = copy is { Here: not 0 } && copy.Here == known?.Definition.Sharing.Base;
+        try
+        {
+            var theirs = Read(advertised, self, site);
+            isFollowed &= copy?.There == theirs.Sharing.Base;
+            if (known?.Definition.Sites.IsEmpty != false && copy?.There == theirs.Sharing.Base)
+            {
+                // This site has ended the sharing, and the other one has yet to learn that.
+                return default;
+            }
+
+            if (known is { Definition.Sites: { IsEmpty: false } sites } && !sites.Contains(site.Name))
+            {
+                // Only a site that already shares the table can add another one.
+                return default;
+            }
+
+            var (mismatch, joins) = isFollowed
+                ? default
+                : _lineages.Check(advertised, theirs, known?.Definition, copy, site, self.Name);
+            if (mismatch is not null)
+            {
+                return (null, new LinkException(LinkReason.Definition, mismatch));
+            }
+
+            // Every page lists all tables, and most are unchanged.
+            if (!IsAgreed(known, theirs) && Decide(advertised.Name, known, theirs, self, head, joins) is { } adopted)
+            {
+                known = await local.DefineAsync(advertised.Name, known, adopted, stop);
+            }
+
+            if (known?.Definition.Sites.Contains(site.Name) != true)
+            {
+                return default;
+            }
+
+            var linked = new LinkedTable(known, theirs, advertised);
+            return (self.Rules is null ? linked : await _lineages.RecordMergeAsync(linked, isFollowed, self.Name, stop), null);
+        }
+        catch (LinkException fault) when (fault.Reason is LinkReason.Definition or LinkReason.Version && !isFollowed)
+        {
+            return (null, fault);
+        }
+    }
+
+    /// <summary>
+    /// Reports that this site's history is ahead of its clock. The other site only sees writes from the future, but
+    /// this one knows that all its later writes will be too.
+    /// </summary>
+    private LinkException? FindTimeAhead(List<LinkedTable> tables)
+    {
+        var ahead = (local.Store.Applied.Time - local.Now) / 1_000_000;
+        if (tables.Count == 0 || ahead <= IncomingChanges.MaxClockLead.TotalSeconds)
+        {
+            return null;
+        }
+
+        using var rows = local.Store.Read();
+        return PageFormats.AcceptsFutureTimes(rows)
+            ? null
+            : new LinkException(
+                LinkReason.Clock,
+                $"it accepts no writes of this site, whose history is {ahead} s ahead of its clock: upgrade all sites "
+                + "and run 'raftctl upgrade finish' at each, or follow 'A clock was far ahead' "
+                + "in docs/operate/site-recovery.md");
+    }
+
+    private bool IsAgreed(Table? known, TableDefinition theirs) =>
+        known is not null && _agreed.TryGetValue(known.Name, out var agreed) && agreed.Revision == known.Revision
+            && ReferenceEquals(agreed.Theirs, theirs);
+
+    /// <summary>The definition to store locally; null if the current one stays.</summary>
+    private TableDefinition? Decide(
+        string table, Table? known, TableDefinition theirs, OwnSite site, PageHead head, bool joins)
+    {
+        var self = site.Name;
+var remoteSite = head.Site.Name;
+        if (known is not { Definition: var mine })
+        {
+            // This cluster may replace a lost one, whose rows the others have. So its homes wait until it has caught
+            // up.
+            var isHeld = site.Format >= PageFormats.Second && theirs.Homes.Any(home => home.Site == self);
+            return theirs with
+            {
+                Homes = HomeDefinition.InitialHomes(theirs.Homes, self),
+                Sharing = new TableSharing(
+                    theirs.Sharing.Edition, local.Store.Applied.Revision, SiteIds.New(self), isHeld),
+            };
+        }
+
+        if (mine.Sites.IsEmpty)
+        {
+            // Another site must not gain access to a local table just by naming it.
+            throw new LinkException(LinkReason.Definition, ShareAdvice.OfUnshared(table, theirs, remoteSite));
+        }
+
+        var editionOrder = theirs.Sharing.Edition.CompareTo(mine.Sharing.Edition);
+var isSame = SitesDefinition.IsSameShape(mine, theirs);
+        var isContested = mine.Sites[0] != theirs.Sites[0]
+            && (joins || (editionOrder > 0 ? mine.Sites[0] == self : theirs.Sites[0] == remoteSite));
+        var (older, newer) = editionOrder > 0 ? (mine, theirs) : (theirs, mine);
+        if (!isSame
+            && (editionOrder == 0 || isContested
+                || !CanFollow(older, newer, editionOrder > 0 ? HasJoined(known) : IsFollowed(known, remoteSite))))
+        {
+            throw new LinkException(LinkReason.Definition, ShareAdvice.OfDifferent(table, mine, theirs, remoteSite));
+        }
+
+        if (editionOrder > 0 && head.Without is null && !theirs.Sites.Contains(mine.Sites[0])
+            && IsFollowed(known, mine.Sites[0]))
+        {
+            // A site of 0.2.0 that the owner has removed believes that the owner has left.
+            return null;
+        }
+
+        // A site that joins a table which others already share accepts their owner.
+        if (editionOrder > 0 || (joins && mine.Sites[0] != theirs.Sites[0]))
+        {
+            return Adopt(theirs.Sites, theirs.Sharing.Edition);
+        }
+
+        // Two sites that started sharing at the same time each named itself as the owner, and must agree on one.
+        if (editionOrder == 0 && string.CompareOrdinal(theirs.Sites[0], mine.Sites[0]) < 0
+            && mine.Sites.Contains(theirs.Sites[0]))
+        {
+            // The other site learns of additional sites only through a new edition.
+            ImmutableArray<string> both = [.. theirs.Sites.Union(mine.Sites)];
+            return Adopt(both, theirs.Sharing.Edition + (both.Length > theirs.Sites.Length ? 1 : 0));
+        }
+
+        _agreed[table] = (known.Revision, theirs);
+        return null;
+
+        TableDefinition Adopt(ImmutableArray<string> sites, long edition) =>
+            theirs with { Sites = sites, Homes = mine.Homes, Sharing = mine.Sharing with { Edition = edition } };
+    }
+
+    private TableDefinition Read(ToldTable advertised, OwnSite self, SiteRow site)
+    {
+        if (_read.TryGetValue(advertised.Name, out var read) && read.Text == advertised.Definition)
+        {
+            return read.Definition;
+        }
+
+        var text = Encoding.UTF8.GetBytes(advertised.Definition);
+        var definition = StoredDefinition.Read(text);
+        if (!DefinitionWriter.Stored(definition).AsSpan().SequenceEqual(text))
+        {
+            throw new LinkException(LinkReason.Version, $"its definition of {advertised.Name} has parts that this version does not know: upgrade this site");
+        }
+
+        // A home may belong to a site that has left, until another takes it over. So validate with the homes replaced.
+        using var json = JsonDocument.Parse(DefinitionWriter.Told(definition with { Homes = [.. definition.Homes.Select(home => home with { Site = site.Name })] }));
+        var fault = DefinitionReader.Read(advertised.Name, json.RootElement, out _)
+            ?? (definition.Sites.Contains(self.Name) && definition.Sites.Contains(site.Name) ? null : new Fault("sites", "does not name both sites"));
+        _read[advertised.Name] = fault is null
+            ? (advertised.Definition, definition)
+            : throw new LinkException(LinkReason.Definition, $"its table {advertised.Name} can't be made here: {fault.Path} {fault.Detail}");
+        return definition;
+    }
+
+    /// <summary>
+    /// Whether the rows here were only ever written under the definitions that all sites of the table follow.
+    /// </summary>
+    private bool HasJoined(Table table)
+    {
+        using var rows = local.Store.Read();
+        return rows.SizeOf(table.Name).Rows == 0
+            || SiteRow.ReadAll(rows).Others.Any(
+                site => site.Copied.Any(copy => copy.Here == table.Definition.Sharing.Base));
+    }
+
+    private bool IsFollowed(Table table, string site)
+    {
+        using var rows = local.Store.Read();
+        return SiteRow.Read(rows, site)?.Copied.Any(copy => copy.Here == table.Definition.Sharing.Base) == true;
+    }
+}

@@ -1,0 +1,105 @@
+using System.Text;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// Decides, on the leader, when this site may write the rows whose home it is, if other sites may have newer versions:
+/// after a restore, as a new cluster, or when it takes over from a home that has left. In each case it must first catch
+/// up with all other sites of the table.
+/// </summary>
+/// <param name="local">This cluster.</param>
+/// <param name="caughtUpHead">The last head from a site up to which all its changes have arrived; null for none.</param>
+internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caughtUpHead)
+{
+    /// <summary>Blocks writes to the rows whose home this site is, because it was restored or rolled back.</summary>
+    public static async Task BlockWritesAsync(LocalSite local, CancellationToken stop)
+    {
+        // Below this state version, the cluster can be downgraded to nodes that would ignore the block.
+        if (local.Consensus.StateVersion < EntryFormats.OfHeldHomes)
+        {
+            return;
+        }
+
+        foreach (var table in FindTables(local).Where(static table => !table.Definition.Sharing.IsHeld))
+        {
+            _ = await local.DefineAsync(table.Name, table, Held(table.Definition, isHeld: true), stop);
+        }
+    }
+
+    /// <summary>
+    /// Unblocks writes, and takes over the rows of homes that have left, in the tables for which this site has caught
+    /// up with all others.
+    /// </summary>
+    public async Task UpdateAsync(CancellationToken stop)
+    {
+        foreach (var table in FindTables(local))
+        {
+            if (Decide(table) is { } after)
+            {
+                _ = await local.DefineAsync(table.Name, table, after, stop);
+            }
+        }
+    }
+
+    private static TableDefinition Held(TableDefinition definition, bool isHeld) =>
+        definition with { Sharing = definition.Sharing with { IsHeld = isHeld } };
+
+    private TableDefinition? Decide(Table table)
+    {
+        var mine = table.Definition;
+        var departed = mine.Homes.Where(home => !mine.Sites.Contains(home.Site)).ToList();
+        if ((!mine.Sharing.IsHeld && departed.Count == 0) || FindRemoteDefinitions(table) is not var (self, theirs))
+        {
+            return null;
+        }
+
+        if (mine.Sharing.IsHeld)
+        {
+            return Held(mine, isHeld: false);
+        }
+
+        // A home may be taken over only if every site knows that it has left, and none has received its rows from it.
+        departed.RemoveAll(home => theirs.Exists(other => other.Sites.Contains(home.Site) || !other.Homes.Contains(home)));
+        return mine.Sites[0] != self || departed.Count == 0 ? null : mine with
+        {
+            Homes = [.. mine.Homes.Select(
+                home => departed.Contains(home) ? new TableHome(home.Prefix, self, home.Turn + 1, null) : home)],
+        };
+    }
+
+    /// <summary>
+    /// This site's name, and the table's definition at each other site; null until it has caught up with all of them.
+    /// </summary>
+    private (string Own, List<TableDefinition> Theirs)? FindRemoteDefinitions(Table table)
+    {
+        using var rows = local.Store.Read();
+        var self = OwnSite.Read(rows)?.Name;
+var theirs = new List<TableDefinition>();
+        foreach (var site in table.Definition.Sites.Where(site => site != self))
+        {
+            if (caughtUpHead(site)?.Tables.FirstOrDefault(advertised => advertised.Name == table.Name) is not { } advertised
+                || SiteRow.Read(rows, site)?.Copied.Any(copy => copy.Here == table.Definition.Sharing.Base) != true)
+            {
+                return null;
+            }
+
+            theirs.Add(StoredDefinition.Read(Encoding.UTF8.GetBytes(advertised.Definition)));
+        }
+
+        return self is null ? null : (self, theirs);
+    }
+
+    private static List<Table> FindTables(LocalSite local)
+    {
+        if (!local.Store.HasHomes)
+        {
+            return [];
+        }
+
+        using var rows = local.Store.Read();
+        return [.. SitePageBuilder.SharedTables(rows, local.Definitions).Where(
+            static table => !table.Definition.Homes.IsEmpty)];
+    }
+}

@@ -1,0 +1,149 @@
+using System.Text.Json;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
+using RaftCluster.StateMachine.Versions;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// Validates the changes that arrive from another site before they enter the Raft log, where every replica must be able
+/// to apply them. It also tells which of them are new here.
+/// </summary>
+internal static class IncomingChanges
+{
+    /// <summary>How far another site's times may be ahead. Its writes would win all conflicts for that long.</summary>
+    public static readonly TimeSpan MaxClockLead = TimeSpan.FromSeconds(60);
+
+    /// <summary>A time in the year 2250. Sums number their parts by the time and ten further bits.</summary>
+    private const long MaximumTime = 8_836_000_000_000_000;
+
+    /// <summary>Splits a list of changes.</summary>
+    /// <exception cref="LinkException">The list is malformed.</exception>
+    public static List<SiteChange> ListOf(ReadOnlyMemory<byte> changes) =>
+        Parse(changes, static list => SiteChange.ReadAll(list).ToList());
+
+    /// <summary>Reads and validates one change of a row.</summary>
+    /// <param name="change">The change.</param>
+    /// <param name="table">Its table, as it is defined here.</param>
+    /// <param name="now">This cluster's clock, in microseconds since 1970.</param>
+    /// <param name="rows">A read view.</param>
+    /// <exception cref="LinkException">It can't be a row of that table, or its time is too far ahead.</exception>
+    /// <exception cref="JsonException">Its value is no JSON.</exception>
+    public static SharedRecord Check(in SiteChange change, Table table, long now, IRowReader rows)
+    {
+        var record = Parse(change.Record, SharedRecord.Read);
+        var row = record.Versions;
+        if (change.Kind is not
+                (SiteChangeKind.Row or SiteChangeKind.Lost or SiteChangeKind.CopiedLost or SiteChangeKind.Replaced)
+            || record.Key.Length is 0 or > FieldLimits.MaximumKeyLength || row.Versions.Length is 0 or > byte.MaxValue
+            || row.Seen.Has(Stamp.At(1, SharedRecord.Unstamped)) || record.IsResolution || !record.Agreed.IsEmpty
+            || (row.Merged is not null && table.Definition.Conflicts != ConflictRule.Merge))
+        {
+            throw new LinkException(LinkReason.Malformed, $"it sends a row of {change.Table} that can't be one");
+        }
+
+        var latest = SharedRows.LatestIn(row.Seen);
+        var ahead = (latest - now) / 1_000_000;
+
+        // Once the sender's clock is corrected, waiting would only delay the same result.
+        if (ahead > MaxClockLead.TotalSeconds && (latest > MaximumTime || !PageFormats.AcceptsFutureTimes(rows)))
+        {
+            var remedy = latest > MaximumTime
+                ? "Follow 'A clock was far ahead' in docs/operate/site-recovery.md"
+                : "The link continues when all sites have state version 6, or when that time has come";
+            throw new LinkException(
+                LinkReason.Clock,
+                $"it has a write of {change.Table} whose time is {ahead} s ahead: a clock is wrong, or was. {remedy}");
+        }
+
+        foreach (var version in row.Versions)
+        {
+            var json = new Utf8JsonReader(version.Content.Span);
+            while (!version.IsDelete && json.Read())
+            {
+                // Merging by columns reads the names, and must not fail then.
+                _ = table.Definition.Conflicts == ConflictRule.Merge && json.TokenType == JsonTokenType.PropertyName ? json.GetString() : null;
+            }
+        }
+
+        return record;
+    }
+
+    /// <summary>Reads and validates one change in the initial copy of a table, as <see cref="Check"/> does.</summary>
+    public static SharedRecord CheckLeaderless(in SiteChange change, Table table, long now, IRowReader rows) =>
+        change.Table == table.Name && change.Kind is SiteChangeKind.Row or SiteChangeKind.Lost
+            ? Check(change, table, now, rows)
+            : throw new LinkException(
+                LinkReason.Malformed, $"it sends rows of {change.Table} in the copy of {table.Name}");
+
+    /// <summary>
+    /// The change that adopts the version vector of a table's forgotten tombstones; null if it adds nothing. It must be
+    /// applied after all rows of the copy, or those would count as deleted.
+    /// </summary>
+    public static SiteChange? ForgottenOf(LocalSite local, Table table, PageHead first)
+    {
+        if (first.Forgotten is not { } encoded || local.Rules is null)
+        {
+            return null;
+        }
+
+        using var rows = local.Store.Read();
+        var seen = Parse(encoded, SharedRecord.Read).Versions.Seen;
+        // Adopting times from the future would push later local writes beyond them.
+        var isAhead = TimeSpan.FromMicroseconds(SharedRows.LatestIn(seen) - local.Now) > MaxClockLead;
+        return isAhead || seen.Has(Stamp.At(1, SharedRecord.Unstamped))
+            || SharedRows.Forgotten(rows, table.Name, rows.Position.Revision).Covers(seen)
+            ? null
+            : new SiteChange(SiteChangeKind.Forgotten, table.Name, encoded);
+    }
+
+    /// <summary>
+    /// Whether a change would add anything to the local rows. With three or more sites, each change arrives over
+    /// several links.
+    /// </summary>
+    public static bool IsNew(IRowReader rows, Table table, SiteChangeKind kind, SharedRecord theirs)
+    {
+        var revision = rows.Position.Revision;
+var stamp = theirs.Versions.Newest!.Stamp;
+        if (kind != SiteChangeKind.Row)
+        {
+            // An earlier change of the same page may bring the version that is replaced.
+            return kind == SiteChangeKind.Replaced
+                || rows.Get(SystemTables.Conflicts, SharedRows.LostKey(table.Name, theirs.Key.Span, stamp), revision)
+                    is not { } stored
+                || ConflictRecord.MoreWinners(
+                    ConflictRecord.Read(stored.Value), ConflictRecord.WinnersOf(theirs)) is not null;
+        }
+
+        var mine = SharedRows.Read(rows, table.Name, theirs.Key, revision, table.Definition.Sharing.Base);
+        var isForgotten = mine.Versions.Newest is null && theirs.IsTombstone
+            && SharedRows.Forgotten(rows, table.Name, revision).Has(stamp);
+        return !isForgotten && mine.Lacks(theirs) && !mine.MustDelayRevival(theirs);
+    }
+
+    /// <summary>
+    /// Whether the local row has the same versions, and only lacks the deadline, which older sites did not send.
+    /// </summary>
+    public static bool LacksOnlyDeadline(IRowReader rows, Table table, SharedRecord theirs)
+    {
+        var mine = SharedRows.Read(rows, table.Name, theirs.Key, rows.Position.Revision, table.Definition.Sharing.Base);
+        return mine.Expiries.IsEmpty && !mine.Lacks(theirs with { Expiries = Expiries.None });
+    }
+
+    /// <summary>
+    /// Reports malformed bytes from another site as an error of the link, not as a broken invariant of this node.
+    /// </summary>
+    private static T Parse<T>(ReadOnlyMemory<byte> bytes, Func<ReadOnlyMemory<byte>, T> read)
+    {
+        try
+        {
+            using var tolerance = Invariant.Tolerate();
+            return read(bytes);
+        }
+        catch (InvariantException malformed)
+        {
+            throw new LinkException(LinkReason.Malformed, $"its response can't be read: {malformed.Message}");
+        }
+    }
+}

@@ -1,0 +1,77 @@
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine.Sites;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// Validates the transactions of one page from another site as they arrive, and collects the changes that this site
+/// lacks.
+/// </summary>
+/// <param name="local">This cluster.</param>
+/// <param name="self">This site.</param>
+/// <param name="followed">The tables that the link follows.</param>
+internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTable> followed)
+{
+    /// <summary>The transactions of a page are applied in entries of about this size.</summary>
+    private const int MaxBytes = 8 << 20;
+
+    private readonly Dictionary<string, Table> _written = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, Table> _tables =
+        followed.ToDictionary(static table => table.Local.Name, static table => table.Local, StringComparer.Ordinal);
+
+    /// <summary>The changes to apply.</summary>
+    public ChangeChunks Chunks { get; } = new(MaxBytes);
+
+    /// <summary>The tables that they change.</summary>
+    public IReadOnlyCollection<Table> Written => _written.Values;
+
+    /// <summary>How many transactions have arrived.</summary>
+    public int Transactions { get; private set; }
+
+    /// <summary>
+    /// Whether the page touches a table with homes, so that a forwarded write may be waiting for the link's position to
+    /// pass it.
+    /// </summary>
+    public bool IsAwaited { get; private set; }
+
+    /// <summary>Whether the changes of a table are applied.</summary>
+    public bool Follows(string table) => _tables.ContainsKey(table);
+
+    /// <summary>Processes the next changes.</summary>
+    public Task AddAsync(ReadOnlyMemory<byte> changes, CancellationToken stop) =>
+        SharedLeases.RenewAsync(local, Add(changes), stop);
+
+    /// <returns>The leases that must be renewed before the changes are applied.</returns>
+    private HashSet<long> Add(ReadOnlyMemory<byte> changes)
+    {
+        var now = local.Now;
+var leasesToRenew = new HashSet<long>();
+        using var rows = local.Store.Read();
+        foreach (var change in IncomingChanges.ListOf(changes))
+        {
+            if (change.Kind == SiteChangeKind.Commit)
+            {
+                Chunks.Add(change);
+                Chunks.EndChunkIfFull();
+                Transactions++;
+            }
+            else if (_tables.TryGetValue(change.Table, out var table))
+            {
+                var record = IncomingChanges.Check(change, table, now, rows);
+                IsAwaited |= !table.Definition.Homes.IsEmpty;
+                if (table.Definition.Sites.Length == 2 || IncomingChanges.IsNew(rows, table, change.Kind, record))
+                {
+                    var isJustLost = change.Kind == SiteChangeKind.Lost && self.Rules is not null;
+                    Chunks.Add(rows, isJustLost ? change with { Kind = SiteChangeKind.JustLost } : change, record);
+                    _written[table.Name] = table;
+                    if (self.Rules is not null && SharedLeases.EndedEarly(local, rows, table, record) is > 0 and var id)
+                    {
+                        leasesToRenew.Add(id);
+                    }
+                }
+            }
+        }
+
+        return leasesToRenew;
+    }
+}

@@ -1,0 +1,64 @@
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>Why a link to another site is stalled, as a code for metrics and programs.</summary>
+internal enum LinkReason
+{
+    /// <summary>The site was not contacted yet.</summary>
+    Starting,
+
+    /// <summary>It does not respond, or not in time.</summary>
+    Unreachable,
+
+    /// <summary>It rejects the request.</summary>
+    Refused,
+
+    /// <summary>A different cluster than expected responds.</summary>
+    OtherSite,
+
+    /// <summary>Its clock is ahead.</summary>
+    Clock,
+
+    /// <summary>A table is not the same on both sides.</summary>
+    Definition,
+
+    /// <summary>Its response can't be read.</summary>
+    Malformed,
+
+    /// <summary>One of the two sites runs a version that is too old.</summary>
+    Version,
+
+    /// <summary>Its certificate is not trusted, or it does not speak TLS.</summary>
+    Tls,
+
+    /// <summary>This cluster can't write what it received.</summary>
+    Here,
+}
+
+/// <summary>The link to another site can't continue now. The link reports the reason and retries.</summary>
+/// <param name="reason">The reason, as a code.</param>
+/// <param name="message">The reason, as a sentence about the other site.</param>
+internal sealed class LinkException(LinkReason reason, string message) : Exception(message)
+{
+    /// <summary>The reason, as a code.</summary>
+    public LinkReason Reason => reason;
+
+    /// <summary>Converts any exception from a link's work.</summary>
+    public static LinkException Of(Exception fault) => fault switch
+    {
+        _ when fault.GetBaseException() is LinkException link => link,
+        OutOfMemoryException => new(LinkReason.Here, "this node has too little memory for its changes"),
+        OperationCanceledException => new(LinkReason.Unreachable, "it does not respond in time"),
+        HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } => new(LinkReason.Tls, $"TLS fails: {fault.GetBaseException().Message}"),
+        HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError } =>
+            new(LinkReason.Unreachable, $"it can't be reached: {fault.Message}"),
+        HttpRequestException or IOException => new(LinkReason.Unreachable, $"the connection broke: {fault.GetBaseException().Message}"),
+        _ => new(LinkReason.Malformed, $"its response can't be read: {fault.Message}"),
+    };
+
+    /// <summary>A reason's name in metrics and responses.</summary>
+    public static string NameOf(LinkReason reason) => reason switch
+    {
+        LinkReason.OtherSite => "other-site",
+        _ => reason.ToString().ToLowerInvariant(),
+    };
+}

@@ -1,0 +1,159 @@
+using System.Text.Json;
+using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// Removes the versions that lost a conflict, on the leader: after 30 days, and the oldest when a table has more than
+/// 100,000. It removes them through the log, and measures their age by the log's time. Open concurrent versions are
+/// never removed. While the disks stay low, it also removes those that are older than the retained history, because
+/// nothing else could free their space.
+/// </summary>
+/// <param name="consensus">Proposes the removals.</param>
+/// <param name="store">The rows.</param>
+/// <param name="time">Schedules the checks.</param>
+internal sealed class LostVersionRetention(IProposer consensus, IStateMachine store, TimeProvider time)
+{
+    private const int VersionsPerBatch = 1000;
+    private const int BytesPerBatch = 1 << 20;
+
+    /// <summary>
+    /// The disk must be low for this many checks in a row. A rewrite of files makes it low for a moment, which must not
+    /// cost any version.
+    /// </summary>
+    internal const int ChecksWhileLow = 10;
+
+    private static readonly TimeSpan _period = TimeSpan.FromHours(1);
+    private static readonly TimeSpan _proposalTimeout = TimeSpan.FromSeconds(10);
+
+    private long? _checkedAt;
+    private long _lowChecks;
+    private long _forgottenUpTo;
+
+    /// <summary>Whether the cluster rejects writes for lack of disk space.</summary>
+    public Func<bool> IsDiskLow { get; init; } = static () => false;
+
+    /// <summary>The maximum number of lost versions for each table.</summary>
+    public long MaxVersions { get; init; } = 100_000;
+
+    /// <summary>How long they are kept.</summary>
+    public TimeSpan MaxAge { get; init; } = TimeSpan.FromDays(30);
+
+    /// <summary>
+    /// Removes what is due: once an hour, when a table has too many, and when a low disk has compacted more history.
+    /// </summary>
+    public async ValueTask RunAsync(CancellationToken stop)
+    {
+        var isDue = _checkedAt is not { } last || time.GetElapsedTime(last) >= _period;
+        _lowChecks = IsDiskLow() ? _lowChecks + 1 : 0;
+        var upTo = _lowChecks >= ChecksWhileLow ? OldestRevision() : 0;
+var isComplete = true;
+        foreach (var (table, count) in store.Conflicts.Lost)
+        {
+            if (isDue || count > MaxVersions || upTo > _forgottenUpTo)
+            {
+                isComplete &= await ForgetAsync(table, upTo, stop);
+            }
+        }
+
+        _checkedAt = isDue ? time.GetTimestamp() : _checkedAt;
+        _forgottenUpTo = isComplete ? upTo : 0;
+    }
+
+    private long OldestRevision()
+    {
+        using var rows = store.Read();
+        return rows.OldestRevision;
+    }
+
+    /// <returns>Whether all due versions were removed.</returns>
+    private async ValueTask<bool> ForgetAsync(string table, long upTo, CancellationToken stop)
+    {
+        foreach (var keys in InBatches(Find(table, upTo)))
+        {
+            using var limit = new TimeLimit(_proposalTimeout, time, stop);
+            var removal = Transaction.Of([.. keys.Select(static key => new Operation.Delete(SystemTables.Conflicts, key))]);
+            if (await consensus.ProposeAsync(EntryCodec.EncodeTransaction(removal), Durability.Quorum, limit.Token) is not Proposal.Done)
+            {
+                // The next leader continues.
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    private static IEnumerable<List<byte[]>> InBatches(List<(byte[] Key, int Length)> versions)
+    {
+        var batch = new List<byte[]>();
+var bytes = 0L;
+        foreach (var (key, length) in versions)
+        {
+            batch.Add(key);
+            bytes += length;
+            if (batch.Count == VersionsPerBatch || bytes >= BytesPerBatch)
+            {
+                yield return batch;
+                batch = [];
+bytes = 0;
+            }
+        }
+
+        if (batch.Count > 0)
+        {
+            yield return batch;
+        }
+    }
+
+    private List<(byte[] Key, int Length)> Find(string table, long upTo)
+    {
+        using var rows = store.Read();
+        var oldest = rows.Position.Time - (MaxAge.Ticks / TimeSpan.TicksPerMicrosecond);
+        var gone = new List<(byte[], int)>();
+var kept = new List<(long Noted, byte[] Key, int Length)>();
+        foreach (var row in rows.Range(SystemTables.Conflicts, SharedRows.KeysOf(table), rows.Position.Revision))
+        {
+            if (LostAt(row.Value) is not { } lostAt)
+            {
+                continue;
+            }
+
+            if (lostAt < oldest || row.Revision <= upTo)
+            {
+                gone.Add((row.Key.ToArray(), row.Value.Length));
+            }
+            else
+            {
+                kept.Add((lostAt, row.Key.ToArray(), row.Value.Length));
+            }
+        }
+
+        if (kept.Count > MaxVersions)
+        {
+            // Remove a tenth more than needed, or each new version would cause another full scan.
+            kept.Sort(static (one, other) => one.Noted.CompareTo(other.Noted));
+            gone.AddRange(
+                kept.Take((int)(kept.Count - MaxVersions + (MaxVersions / 10))).Select(static row => (row.Key, row.Length)));
+        }
+
+        return gone;
+    }
+
+    /// <summary>When a version lost; null for the record of an open conflict.</summary>
+    private static long? LostAt(ReadOnlyMemory<byte> record)
+    {
+        var reader = new Utf8JsonReader(record.Span);
+        while (reader.Read())
+        {
+            if (reader.TokenType == JsonTokenType.PropertyName && reader.ValueTextEquals("noted"))
+            {
+                reader.Read();
+                return reader.GetInt64();
+            }
+        }
+
+        return null;
+    }
+}

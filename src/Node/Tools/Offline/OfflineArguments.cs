@@ -1,0 +1,75 @@
+using RaftCluster.Node.Platform.Configuration;
+
+namespace RaftCluster.Node.Tools.Offline;
+
+/// <summary>
+/// The parsed arguments of an offline command: options with a value, switches, and positional arguments.
+/// </summary>
+internal sealed class OfflineArguments
+{
+    private readonly Dictionary<string, string> _options = [];
+    private readonly HashSet<string> _switches = [];
+
+    private OfflineArguments()
+    {
+    }
+
+    /// <summary>The positional arguments, in order.</summary>
+    public List<string> Positional { get; } = [];
+
+    /// <summary>Whether help was requested.</summary>
+    public bool Help { get; private set; }
+
+    /// <summary>An option's value; null if it was not given.</summary>
+    public string? this[string option] => _options.GetValueOrDefault(option);
+
+    /// <summary>Whether a switch was given.</summary>
+    public bool Has(string name) => _switches.Contains(name);
+
+    /// <summary>Parses arguments.</summary>
+    /// <param name="words">The arguments.</param>
+    /// <param name="options">The options that take a value.</param>
+    /// <param name="switches">Those that take none.</param>
+    /// <param name="error">The usage error; null if there is none.</param>
+    public static OfflineArguments Read(ReadOnlySpan<string> words, string[] options, string[] switches, out string? error)
+    {
+        error = null;
+        var parsed = new OfflineArguments();
+        for (var at = 0; at < words.Length && error is null; at++)
+        {
+            var (word, assigned) = Split(words[at]);
+            if (word is "--help" or "-h" or "-?")
+            {
+                parsed.Help = true;
+            }
+            else if (switches.Contains(word) && assigned is null)
+            {
+                parsed._switches.Add(word);
+            }
+            else if (!word.StartsWith('-') || word == "-")
+            {
+                parsed.Positional.Add(words[at]);
+            }
+            else if (!options.Contains(word))
+            {
+                error = $"{word} is not an option here{NearestName.Hint(word, options.Concat(switches))}";
+            }
+            else if (assigned is null && at + 1 == words.Length)
+            {
+                error = $"{word} needs a value";
+            }
+            else if (!parsed._options.TryAdd(word, assigned ?? words[++at]))
+            {
+                error = $"{word} is specified twice";
+            }
+        }
+
+        return parsed;
+    }
+
+    private static (string Word, string? Assigned) Split(string word)
+    {
+        var assigned = word.StartsWith("--", StringComparison.Ordinal) ? word.IndexOf('=', StringComparison.Ordinal) : -1;
+        return assigned < 0 ? (word, null) : (word[..assigned], word[(assigned + 1)..]);
+    }
+}

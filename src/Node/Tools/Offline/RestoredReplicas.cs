@@ -1,0 +1,118 @@
+using System.Buffers;
+using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Core.Routing;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Replication.Leaderless;
+using RaftCluster.Shared;
+using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Tools.Offline;
+
+/// <summary>A table without a leader, as restored from backups.</summary>
+/// <param name="Name">Its name.</param>
+/// <param name="Rows">How many rows it had when its backup was made.</param>
+/// <param name="File">That backup; null when none has the table's rows.</param>
+internal sealed record RestoredTable(string Name, long Rows, string? File)
+{
+    /// <summary>
+    /// Whether its rows are newer than the restored revision, and it has a column that is not nullable.
+    /// </summary>
+    public bool MayLackColumns { get; init; }
+}
+
+/// <summary>Restores each table without a leader from the last backup that has its rows.</summary>
+internal static class RestoredReplicas
+{
+    /// <summary>Collects the rows of all such tables in the file <see cref="CopiesFile.Name"/>, and syncs it.</summary>
+    /// <param name="chain">The backups.</param>
+    /// <param name="folder">The folder in which <see cref="BackupChain.Assemble"/> assembled them.</param>
+    /// <param name="upTo">The revision at which that stopped; null for the last one.</param>
+    public static List<RestoredTable> Gather(BackupChain chain, string folder, long? upTo)
+    {
+        var path = Path.Combine(folder, CopiesFile.Name);
+var earlier = Path.Combine(folder, CopiesFile.Earlier);
+        var last = chain.LastFileIndexFor(upTo);
+        var header = chain.Headers[last];
+        var reachesEnd = !(header.Revision > upTo);
+        if (reachesEnd && !File.Exists(path))
+        {
+            return [];
+        }
+
+        var tables = TablesOf(folder);
+var counts = Count(path, header);
+        // Format 2 does not list its tables, and has no record of an empty one.
+        bool Has(Table table) => header.Leaderless.IsDefault
+            ? counts.ContainsKey(table.Created) || (reachesEnd && header.HasReplicas)
+            : header.Leaderless.Contains(table.Created);
+
+        var older = tables.Where(
+            table => !Has(table) && File.Exists(earlier) && table.Created <= chain.Headers[last - 1].Revision)
+            .Select(table => table.Created).ToHashSet();
+        var olderCounts = older.Count > 0 ? Count(earlier, chain.Headers[last - 1]) : [];
+        if (tables.Length > 0)
+        {
+            Append(path, earlier, older);
+        }
+
+        File.Delete(earlier);
+        return [.. tables.Select(table => older.Contains(table.Created)
+            ? new RestoredTable(table.Name, olderCounts.GetValueOrDefault(table.Created), chain.Files[last - 1])
+            : new RestoredTable(
+                table.Name, counts.GetValueOrDefault(table.Created), Has(table) ? chain.Files[last] : null)
+            {
+                MayLackColumns = !reachesEnd && Has(table) && !table.Definition.IsFree
+                    && table.Definition.Columns.Any(static column => !column.Nullable),
+            })];
+    }
+
+    /// <summary>Extracts the rows of the tables that are not placed, after a chain was assembled without any.</summary>
+    /// <returns>The names of the placed tables, whose rows are left out.</returns>
+    public static string[] LeavePlacedOut(BackupChain chain, string folder)
+    {
+        var placed = TablesOf(folder).Where(Partitions.ArePlaced).ToDictionary(
+            table => table.Created, table => table.Name);
+        using var file = new FileStream(Path.Combine(folder, CopiesFile.Name), FileMode.Create, FileAccess.Write);
+        BackupRows.WriteRows(chain.Files[^1], file, table => !placed.ContainsKey(table));
+        return [.. placed.Values];
+    }
+
+    private static Table[] TablesOf(string folder)
+    {
+        using var store = RowStore.Open(folder);
+        return [.. new TableRouter(store).Leaderless.OrderBy(table => table.Name, StringComparer.Ordinal)];
+    }
+
+    /// <summary>Counts the rows of each table that has any record.</summary>
+    private static Dictionary<long, long> Count(string path, BackupHeader header)
+    {
+        var counts = new Dictionary<long, long>();
+var backupTime = header.CreatedAt.ToUnixTimeMilliseconds() * 1000;
+        foreach (var (storageKey, record) in File.Exists(path) ? ReplicaDump.Read(path) : [])
+        {
+            var isLive = ReplicaRecord.TryRead(record)?.Versions.Any(version => Tombstones.IsLive(version, backupTime)) ?? true;
+            var table = StorageKeys.TableOf(storageKey);
+            counts[table] = counts.GetValueOrDefault(table) + (isLive ? 1 : 0);
+        }
+
+        return counts;
+    }
+
+    private static void Append(string path, string earlier, HashSet<long> tables)
+    {
+        using var file = new FileStream(path, FileMode.Append, FileAccess.Write, FileShare.None, 128 << 10);
+        var bytes = new ArrayBufferWriter<byte>();
+        foreach (var row in tables.Count > 0
+            ? ReplicaDump.Read(earlier).Where(row => tables.Contains(StorageKeys.TableOf(row.StorageKey)))
+            : [])
+        {
+            ReplicaDump.Write(bytes, row);
+            file.Write(bytes.WrittenSpan);
+            bytes.ResetWrittenCount();
+        }
+
+        file.Flush();
+        FileSync.Sync(file.SafeFileHandle, path);
+    }
+}

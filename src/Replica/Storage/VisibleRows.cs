@@ -1,0 +1,95 @@
+namespace RaftCluster.Replica.Storage;
+
+/// <summary>A row as the app reads it.</summary>
+internal sealed record ShownRow(string Key, byte[] Value, bool IsPending);
+
+/// <summary>Reads the cluster's rows with the device's own edits on top.</summary>
+internal sealed class VisibleRows(SqliteFile file, ClusterRows rows)
+{
+    private const int PageBytes = 1 << 20;
+
+    /// <summary>What a row takes in memory beside its value.</summary>
+    private const int RowBytes = 128;
+
+    private const string Between = """
+        SELECT k.key, r.value, t.write, t.changed, t.value, e.revision
+        FROM (SELECT key FROM rows WHERE tbl = $1 AND key BETWEEN $2 AND $2 || $3
+            UNION SELECT key FROM tops WHERE tbl = $1 AND key BETWEEN $2 AND $2 || $3) k
+        LEFT JOIN rows r ON r.tbl = $1 AND r.key = k.key
+        LEFT JOIN tops t ON t.tbl = $1 AND t.key = k.key
+        LEFT JOIN edits e ON e.tbl = $1 AND e.key = k.key AND e.write = t.write
+        ORDER BY k.key
+        """;
+
+    /// <summary>Sorts behind every text, since no UTF-8 has this byte.</summary>
+    private static readonly byte[] _afterAllKeys = [0xFF];
+
+    private long _lists;
+
+    public ShownRow? Find(string table, string key) => Read(table, key, "").FirstOrDefault();
+
+    /// <summary>
+    /// Reads the first page of a listing, and copies the rest to a temporary table so that all rows are from one
+    /// moment.
+    /// </summary>
+    /// <returns>The page, and the id of the remaining rows if there are any.</returns>
+    public (List<ShownRow> Page, long? List) BeginList(string table, string prefix)
+    {
+        var page = new List<ShownRow>();
+var bytes = 0L;
+var rest = (long?)null;
+        foreach (var row in Read(table, prefix, _afterAllKeys))
+        {
+            if (bytes < PageBytes)
+            {
+                page.Add(row);
+                bytes += RowBytes + row.Value.Length;
+            }
+            else
+            {
+                file.Run(
+                    "INSERT INTO listed VALUES ($1, $2, $3, $4)", rest ??= ++_lists, row.Key, row.Value, row.IsPending);
+            }
+        }
+
+        return (page, rest);
+    }
+
+    /// <summary>Takes the next page of a list; an empty one at its end.</summary>
+    public List<ShownRow> TakePage(long list)
+    {
+        var page = new List<ShownRow>();
+var bytes = 0L;
+        foreach (var row in file.Query("SELECT key, value, is_pending FROM listed WHERE list = $1 ORDER BY key", list))
+        {
+            page.Add(new ShownRow(row.GetString(0), (byte[])row[1], row.GetBoolean(2)));
+            if ((bytes += RowBytes + page[^1].Value.Length) >= PageBytes)
+            {
+                break;
+            }
+        }
+
+        file.Run("DELETE FROM listed WHERE list = $1 AND key <= $2", list, page.LastOrDefault()?.Key);
+        return page;
+    }
+
+    public void EndList(long list) => file.Run("DELETE FROM listed WHERE list = $1", list);
+
+    private IEnumerable<ShownRow> Read(string table, string start, object ending)
+    {
+        var shape = rows.ShapeOf(table);
+        foreach (var row in file.Query(Between, table, start, ending))
+        {
+            var key = row.GetString(0);
+var stored = row[1] as byte[];
+            if (row.IsDBNull(2))
+            {
+                yield return new ShownRow(key, stored!, IsPending: false);
+            }
+            else if (new Top(row[3] as string, row[4] as byte[]).ApplyTo(stored) is { } value)
+            {
+                yield return new ShownRow(key, shape?.WithDefaults(value) ?? value, IsPending: row.IsDBNull(5));
+            }
+        }
+    }
+}

@@ -1,0 +1,85 @@
+using RaftCluster.StateMachine.Versions;
+using RaftCluster.StateMachine.Versions.Merging;
+
+namespace RaftCluster.StateMachine.Copies;
+
+/// <summary>
+/// Handles the expiry of merged rows in tables without a leader. Each <see cref="Branch"/> of such a row (one for each
+/// concurrent write) expires by itself. Its head is a <see cref="CopyValue"/> without the value.
+/// </summary>
+public static class MergedRowExpiry
+{
+    /// <summary>The row at a time, without the branches that have expired.</summary>
+    public static MergedRow At(MergedRow row, long now)
+    {
+        if (!row.IsBranched)
+        {
+            return row.Exists && HeadOf(row.Head).ExpiryOf(row.Last.Time) <= now
+                ? new MergedRow(row.Seen, [], row.Last, row.Head, row.Columns)
+                : row;
+        }
+
+        return row.Branches.Any(branch => ExpiryOf(branch.Stamp, branch.Head) <= now)
+            ? row.WithHeads((stamp, head) => ExpiryOf(stamp, head) <= now ? (ReadOnlyMemory<byte>?)null : head)
+            : row;
+    }
+
+    /// <summary>An existing row as one version, which expires with its last branch.</summary>
+    public static RowVersion VersionOf(MergedRow row)
+    {
+        if (!row.IsBranched)
+        {
+            return row.Version;
+        }
+
+        var expiry = row.Branches.Max(static branch => ExpiryOf(branch.Stamp, branch.Head) ?? long.MaxValue);
+        var content = HeadOf(row.Head).WithExpiry(
+            expiry == long.MaxValue ? null : expiry, row.Last.Time) with
+        { Value = row.Json() };
+        return new RowVersion(row.Last, IsDelete: false, content.Encode());
+    }
+
+    /// <summary>Changes the heads of a row's branches.</summary>
+    public static MergedRow MapHeads(MergedRow row, Func<Stamp, CopyValue, CopyValue> change) =>
+        row.WithHeads((stamp, head) => change(stamp, HeadOf(head)).Encode());
+
+    /// <summary>When the expiry of a row was last set, by a write or by a change of the expiry.</summary>
+    public static long ExpirySetAt(MergedRow row) =>
+        row.Branches.Max(static branch => HeadOf(branch.Head).ExpiryChangedAt is > 0 and var moved ? moved : branch.Stamp.Time);
+
+    /// <summary>
+    /// Preserves a change of the expiry that was concurrent with a patch. The patch's branch only inherited its expiry,
+    /// and replaces the branch that has the change, which would otherwise be lost.
+    /// </summary>
+    /// <param name="merged">The merge of two records of a row.</param>
+    /// <param name="one">The first of them.</param>
+    /// <param name="other">The second.</param>
+    public static MergedRow PreserveExpiryChanges(MergedRow merged, MergedRow one, MergedRow other)
+    {
+        var replaced = one.Branches.Concat(other.Branches)
+            .Where(branch => HeadOf(branch.Head).ExpiryChangedAt > branch.Stamp.Time && !merged.Writes.Contains(branch.Stamp))
+            .OrderBy(static branch => branch.Stamp)
+            .ToList();
+        return replaced.Count == 0 || !merged.IsBranched ? merged : MapHeads(merged, Inherit);
+
+        CopyValue Inherit(Stamp stamp, CopyValue head)
+        {
+            var seen = merged.Branches.First(branch => branch.Stamp == stamp).Seen;
+            foreach (var branch in replaced.Where(branch => seen.Has(branch.Stamp)))
+            {
+                var moved = HeadOf(branch.Head);
+                if (head.ExpiryChangedAt > 0 && moved.ExpiryChangedAt > head.ExpiryChangedAt && moved.Created == head.Created)
+                {
+                    head = head.WithExpiry(moved.ExpiryOf(branch.Stamp.Time), stamp.Time) with { ExpiryChangedAt = moved.ExpiryChangedAt };
+                }
+            }
+
+            return head;
+        }
+    }
+
+    private static long? ExpiryOf(in Stamp stamp, ReadOnlyMemory<byte> head) => HeadOf(head).ExpiryOf(stamp.Time);
+
+    private static CopyValue HeadOf(ReadOnlyMemory<byte> head) =>
+        head.IsEmpty ? new CopyValue(0, 1, 0, default) : CopyValue.Read(head);
+}

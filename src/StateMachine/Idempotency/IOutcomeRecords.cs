@@ -1,0 +1,35 @@
+namespace RaftCluster.StateMachine.Idempotency;
+
+/// <summary>
+/// The storage of outcome records by idempotency key, including those of the entry that is being applied. Not
+/// thread-safe.
+/// </summary>
+internal interface IOutcomeRecords
+{
+    /// <summary>The number of records.</summary>
+    long Count { get; }
+
+    /// <summary>The total length of the records.</summary>
+    long Bytes { get; }
+
+    /// <summary>The record under a key; null when there is none.</summary>
+    byte[]? Find(byte[] key);
+
+    /// <summary>Stores a record under an unused key.</summary>
+    /// <param name="key">The key.</param>
+    /// <param name="time">The time in microseconds since 1970 (UTC); not earlier than that of any other record.</param>
+    /// <param name="record">The record.</param>
+    void Store(byte[] key, long time, byte[] record);
+
+    /// <summary>Forgets a record.</summary>
+    void Forget(in KeptRecord record);
+
+    /// <summary>The oldest record, with ties broken by the lowest key; null if there is none.</summary>
+    KeptRecord? Oldest();
+}
+
+/// <summary>Identifies a stored outcome record.</summary>
+/// <param name="Time">When it was stored, in microseconds since 1970 (UTC).</param>
+/// <param name="Key">Its key.</param>
+/// <param name="Length">Its length.</param>
+internal readonly record struct KeptRecord(long Time, byte[] Key, int Length);

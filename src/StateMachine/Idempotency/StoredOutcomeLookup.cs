@@ -1,0 +1,18 @@
+namespace RaftCluster.StateMachine.Idempotency;
+
+/// <summary>Looks up stored outcomes in a read view, without proposing an entry.</summary>
+public static class StoredOutcomeLookup
+{
+    /// <summary>
+    /// Returns the outcome stored under an idempotency key, and the hash of its request; null if there is none or it
+    /// has expired.
+    /// </summary>
+    /// <param name="rows">A read view.</param>
+    /// <param name="options">The key and the retention time.</param>
+    public static (Hash128 RequestHash, Outcome Outcome)? FindStoredOutcome(this IRowReader rows, IdempotencyOptions options) =>
+        rows.FindOutcomeRecord(options.Key) is { } record
+        && KeptOutcome.Read(record) is var stored
+        && (rows.Position.Time - stored.Time) / 1000 <= options.KeepForMs
+            ? (stored.RequestHash, stored.Outcome)
+            : null;
+}

@@ -1,0 +1,102 @@
+using System.Text;
+
+namespace RaftCluster.StateMachine.Idempotency;
+
+/// <summary>
+/// Stores the outcomes of requests under their idempotency keys, so that a retry gets the first outcome. Each entry
+/// that stores an outcome also evicts a few of the oldest, if they exceed the limits on age (by the log's time), number
+/// or total size. Not thread-safe.
+/// </summary>
+internal sealed class StoredOutcomes(IOutcomeRecords records)
+{
+    /// <summary>The limit on the total size, whatever the options say, because responses can be long.</summary>
+    public const long MaximumBytes = 256 << 20;
+
+    /// <summary>
+    /// An entry evicts at most this many outcomes, plus <see cref="EvictionsPerOutcome"/> for each that it stores.
+    /// </summary>
+    public const int BaseEvictions = 16;
+
+    /// <inheritdoc cref="BaseEvictions"/>
+    public const int EvictionsPerOutcome = 2;
+
+    private IdempotencyOptions? _lastOptions;
+    private int _storedInEntry;
+
+    // The last key that was looked up and not found. Storing its outcome needs no second lookup.
+    private (string? Name, byte[] Key) _missing = (null, []);
+
+    /// <summary>Begins an entry.</summary>
+    public void Begin()
+    {
+        _lastOptions = null;
+        _storedInEntry = 0;
+        _missing = (null, []);
+    }
+
+    /// <summary>Returns the stored outcome of a request; null if there is none or it has expired.</summary>
+    /// <param name="options">The request's key and the retention time.</param>
+    /// <param name="now">The entry's time, in microseconds since 1970 (UTC).</param>
+    public KeptOutcome? Find(IdempotencyOptions options, long now) =>
+        Read(options) is { } stored && !IsExpired(stored.Time, options, now) ? stored : null;
+
+    /// <summary>
+    /// Stores the outcome of a request that <see cref="Find"/> did not find, replacing an expired one.
+    /// </summary>
+    public void Store(IdempotencyOptions options, long now, Outcome outcome)
+    {
+        var key = _missing.Key;
+        if (!ReferenceEquals(_missing.Name, options.Key))
+        {
+            key = Encoding.UTF8.GetBytes(options.Key);
+            if (records.Find(key) is { } expired)
+            {
+                records.Forget(new KeptRecord(KeptOutcome.Read(expired).Time, key, expired.Length));
+            }
+        }
+
+        _missing = (null, []);
+
+        records.Store(key, now, new KeptOutcome(now, options.RequestHash, outcome).ToRecord());
+        _lastOptions = options;
+        _storedInEntry++;
+    }
+
+    /// <summary>
+    /// Ends an entry. Evicts, oldest first, the outcomes that exceed the limits of the last request stored.
+    /// </summary>
+    public void Complete(long now)
+    {
+        if (_lastOptions is not { } options)
+        {
+            return;
+        }
+
+        for (var left = BaseEvictions + (EvictionsPerOutcome * _storedInEntry); left > 0 && records.Oldest() is { } oldest; left--)
+        {
+            if (records.Count <= options.KeepAtMost && records.Bytes <= MaximumBytes && !IsExpired(oldest.Time, options, now))
+            {
+                return;
+            }
+
+            records.Forget(oldest);
+        }
+    }
+
+    // Divide the age instead of multiplying the limit, which could overflow in microseconds.
+#if CHAOS
+    private static bool IsExpired(long since, IdempotencyOptions options, long now) =>
+        (now - since) / 1000 > (Mutant.Is(Mutant.ForgetKeys) ? 2_000 : options.KeepForMs);
+#else
+    private static bool IsExpired(long since, IdempotencyOptions options, long now) =>
+        (now - since) / 1000 > options.KeepForMs;
+#endif
+
+    private KeptOutcome? Read(IdempotencyOptions options)
+    {
+        var key = Encoding.UTF8.GetBytes(options.Key);
+        var record = records.Find(key);
+        _missing = record is null ? (options.Key, key) : (null, []);
+        return record is null ? null : KeptOutcome.Read(record);
+    }
+}

@@ -1,0 +1,259 @@
+using RaftCluster.StateMachine.Sites;
+
+namespace RaftCluster.StateMachine.Storage;
+
+/// <summary>
+/// Iterates over the change log of a view, without copying the records out of RocksDB. A row's current version takes
+/// one lookup; older versions are found by <see cref="HistoryLookup"/>.
+/// </summary>
+internal sealed class ChangeIterator : IChangeIterator
+{
+    private readonly ReadView _view;
+    private readonly ChangeRecords _records;
+    private readonly HistoryLookup _history;
+    private byte[] _rowKey = [];
+    private int _nextOffset;
+    private int _tableLength;
+    private int _rowKeyLength;
+    private long _previous;
+    private long _expected;
+    private bool _started;
+    private WritingSites? _sites;
+    private byte[] _end = [];
+
+    // While a cleared range is expanded into deletes: its rows, the key after which to resume, and the offset of the
+    // change after the range.
+    private ClearedRows? _cleared;
+    private ReadOnlyMemory<byte> _after;
+    private int _offsetAfterRange;
+    private byte[]? _wantedTable;
+    private KeyRange _wantedKeys = KeyRange.All;
+
+    /// <summary>Opens the iterator.</summary>
+    /// <param name="view">The view to read.</param>
+    /// <param name="from">The start position, not before the view's floor.</param>
+    public ChangeIterator(ReadView view, ChangePlace from)
+    {
+        _view = view;
+        // There is no revision 0.
+        _expected = Math.Max(1, from.Revision);
+        _nextOffset = from.Offset;
+_after = from.After;
+        _records = new ChangeRecords(view);
+        _history = new HistoryLookup(view);
+    }
+
+    /// <summary>The rows of the same view, for <see cref="ReadSite"/>.</summary>
+    public IRowReader? Rows { get; init; }
+
+    public ChangePlace Position => new(Revision, _nextOffset, _cleared is null ? default : Key.ToArray());
+
+    public bool ShowsRanges { get; set; }
+
+    public ReadOnlySpan<byte> End => _end;
+
+    public TableSize Size { get; private set; }
+
+    public long Revision { get; private set; }
+
+    public long Term { get; private set; }
+
+    public long Index { get; private set; }
+
+    public long Time { get; private set; }
+
+    public long Count { get; private set; }
+
+    public int Length { get; private set; }
+
+    public ChangeOperation Kind { get; private set; }
+
+    public ReadOnlySpan<byte> Table => _rowKey.AsSpan(1, _tableLength);
+
+    public ReadOnlySpan<byte> Key => _rowKey.AsSpan(1 + _tableLength, _rowKeyLength - 1 - _tableLength);
+
+    private ReadOnlySpan<byte> StoredKey => _rowKey.AsSpan(0, _rowKeyLength);
+
+    public void Narrow(byte[]? table, KeyRange keys) 
+{
+_wantedTable = table;
+_wantedKeys = keys;
+}
+
+    public bool NextTransaction()
+    {
+        CloseRange();
+        if (_expected > _view.Position.Revision)
+        {
+            return false;
+        }
+
+        Invariant.Holds(_records.MoveTo(_expected), "the change log has every revision");
+        Revision = _expected;
+        var record = new ChangeReader(_records.Current);
+        Term = record.Term;
+Index = record.Index;
+Time = record.Time;
+Count = record.Count;
+Length = _records.Current.Length;
+        if (record.HasClearing && !ShowsRanges)
+        {
+            CountClearedRows(record);
+        }
+
+        // Only the iterator's first transaction can be resumed in the middle.
+        _nextOffset = _started || _nextOffset == 0 ? record.Offset : _nextOffset;
+        _started = true;
+        _expected++;
+        return true;
+    }
+
+    public bool NextChange()
+    {
+        Invariant.Holds(Revision > 0, "a walk stands on a transaction");
+        if (_cleared is not null)
+        {
+            if (NextOfRange())
+            {
+                return true;
+            }
+
+            _nextOffset = _offsetAfterRange;
+            CloseRange();
+        }
+
+        var record = new ChangeReader(_records.Current);
+        record.Seek(_nextOffset);
+        if (!record.Next())
+        {
+            return false;
+        }
+
+        if (record.Kind == ChangeOperation.Clear && !ShowsRanges)
+        {
+            OpenRange(record);
+            return NextChange();
+        }
+
+        _end = record.End.ToArray();
+Size = record.Size;
+        _nextOffset = record.Offset;
+        _previous = record.Previous;
+        Kind = record.Kind;
+        _tableLength = record.Table.Length;
+        _rowKeyLength = RowKey.Write(ref _rowKey, record.Table, record.Key);
+        return true;
+    }
+
+    public void Rewind()
+    {
+        Invariant.Holds(Revision > 0, "a walk stands on a transaction");
+        CloseRange();
+        _nextOffset = ChangeList.HeaderLength;
+    }
+
+    public Row? ReadBefore()
+    {
+        if (Kind == ChangeOperation.Insert)
+        {
+            return null;
+        }
+
+        // Try the history first, because the version has usually moved there. A row of a cleared range may still be in
+        // its original place.
+        var row = _history.FindReplaced(StoredKey, _previous, Revision) ? ReadFromHistory() : ReadCurrent(_previous, out _);
+        Invariant.Holds(
+            row is not null || Revision <= _view.Floor, "a version that a change superseded is kept as long as the change");
+        return row;
+    }
+
+    public string? ReadSite() => Rows is null ? null : (_sites ??= new WritingSites(Rows)).Of(Table, Key, Revision);
+
+    public Row? ReadAfter()
+    {
+        if (Kind == ChangeOperation.Delete)
+        {
+            return null;
+        }
+
+        var row = ReadCurrent(Revision, out var present) ?? (_history.FindWritten(StoredKey, present, Revision) ? ReadFromHistory() : null);
+        Invariant.Holds(
+            row is not null || Revision <= _view.Floor, "a version that a change wrote is kept as long as the change");
+        return row;
+    }
+
+    public void Dispose()
+    {
+        CloseRange();
+        _records.Dispose();
+        _history.Dispose();
+    }
+
+    private void OpenRange(in ChangeReader record)
+    {
+        _offsetAfterRange = record.Offset;
+        byte[] start = _after.IsEmpty ? record.Key.ToArray() : [.. _after.Span, 0];
+        _after = default;
+        var (from, to) = RowKey.Range(record.Table, new KeyRange(start, record.End.ToArray()));
+        var (wantedFrom, wantedTo) = RowKey.Range(_wantedTable ?? record.Table, _wantedKeys);
+        from = from.AsSpan().SequenceCompareTo(wantedFrom) < 0 ? wantedFrom : from;
+        to = to.AsSpan().SequenceCompareTo(wantedTo) > 0 ? wantedTo : to;
+        if (from.AsSpan().SequenceCompareTo(to) >= 0)
+        {
+            _nextOffset = _offsetAfterRange;
+            return;
+        }
+
+        _tableLength = record.Table.Length;
+        _rowKeyLength = RowKey.Write(ref _rowKey, record.Table, default);
+        _cleared = new ClearedRows(_view, from, to, Revision);
+    }
+
+    private bool NextOfRange()
+    {
+        if (!_cleared!.Next())
+        {
+            return false;
+        }
+
+        _previous = _cleared.Previous;
+        Kind = ChangeOperation.Delete;
+        _rowKeyLength = 1 + _tableLength + _cleared.Key.Length;
+        RowKey.EnsureCapacity(ref _rowKey, _rowKeyLength);
+        _cleared.Key.CopyTo(_rowKey.AsSpan(1 + _tableLength));
+        return true;
+    }
+
+    private void CloseRange()
+    {
+        _cleared?.Dispose();
+        _cleared = null;
+    }
+
+    /// <summary>
+    /// Recomputes <see cref="Count"/> and <see cref="Length"/>, counting each row of a cleared range.
+    /// </summary>
+    private void CountClearedRows(ChangeReader record)
+    {
+        Count = 0;
+var length = (long)Length;
+        while (record.Next())
+        {
+            var size = record.Kind == ChangeOperation.Clear ? record.Size : new TableSize(1, 0);
+            Count += size.Rows;
+            length += size.Bytes + (64 * size.Rows);
+        }
+
+        Length = (int)Math.Min(length, int.MaxValue);
+    }
+
+    private Row? ReadCurrent(long revision, out RowMetadata present)
+    {
+        using var stored = _view.Database.Get(Family.Rows, StoredKey, _view.ReadOptions);
+        var record = stored.Found ? RowRecord.Read(stored.Bytes) : default;
+        present = record.Metadata;
+        return stored.Found && present.Revision == revision ? record.ToRow(Key) : null;
+    }
+
+    private Row ReadFromHistory() => RowRecord.Read(_history.Value).ToRow(Key);
+}

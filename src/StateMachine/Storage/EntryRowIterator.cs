@@ -1,0 +1,155 @@
+namespace RaftCluster.StateMachine.Storage;
+
+/// <summary>
+/// Iterates over the rows of a range as the current entry sees them. It merges the stored rows with those that the
+/// entry has changed, which hide the stored ones.
+/// </summary>
+internal sealed class EntryRowIterator : IRowIterator
+{
+    private readonly PendingRows _pending;
+    private readonly ClearedRanges _cleared;
+    private readonly bool _descending;
+    private readonly Cursor? _cursor;
+    private readonly List<ReadOnlyMemory<byte>> _pendingKeys = [];
+    private bool _started;
+    private bool _hasStored;
+    private int _next;
+    private bool _onPending;
+    private PendingRow _row;
+
+    /// <summary>Opens the iterator.</summary>
+    /// <param name="database">The database, which must stay open meanwhile.</param>
+    /// <param name="pending">
+    /// The entry's changes. The entry may continue to change rows that the iterator has passed.
+    /// </param>
+    /// <param name="cleared">The cleared ranges, whose rows are skipped.</param>
+    /// <param name="table">The table's name.</param>
+    /// <param name="start">The first key; empty for the first of the table.</param>
+    /// <param name="end">The exclusive end; empty for no bound.</param>
+    /// <param name="descending">From the last key to the first.</param>
+    public EntryRowIterator(
+        Database database,
+        PendingRows pending,
+        ClearedRanges cleared,
+        ReadOnlySpan<byte> table,
+        ReadOnlySpan<byte> start,
+        ReadOnlySpan<byte> end,
+        bool descending)
+    {
+        _pending = pending;
+        _cleared = cleared;
+        _descending = descending;
+        if (!end.IsEmpty && start.SequenceCompareTo(end) >= 0)
+        {
+            return;
+        }
+
+        var from = start.Length <= FieldLimits.MaximumKeyLength ? stackalloc byte[RowKey.UsualLength] : new byte[RowKey.UsualLength + start.Length];
+        from = from[..RowKey.Write(from, table, start)];
+        var to = end.Length <= FieldLimits.MaximumKeyLength ? stackalloc byte[RowKey.UsualLength] : new byte[RowKey.UsualLength + end.Length];
+        to = to[..RowKey.Write(to, table, end)];
+        if (end.IsEmpty)
+        {
+            RowKey.MakeSuccessor(to);
+        }
+
+        pending.AddKeysBetween(_pendingKeys, from, to);
+        if (descending)
+        {
+            _pendingKeys.Reverse();
+        }
+
+        _cursor = new Cursor(database, Family.Rows, snapshot: 0, from, to);
+    }
+
+    public ReadOnlySpan<byte> Key => RowKey.KeyOf(StoredKey);
+
+    public RowMetadata Metadata => _onPending ? _row.Metadata : RowRecord.Read(Record).Metadata;
+
+    public string? ContentType => Names.OrNull(RowRecord.Read(Record).ContentType);
+
+    public ReadOnlySpan<byte> Value => RowRecord.Read(Record).Value;
+
+    /// <summary>The row's key with its table; valid until the next move.</summary>
+    public ReadOnlySpan<byte> StoredKey => _onPending ? _pendingKeys[_next].Span : _cursor!.Key;
+
+    /// <summary>The row's record; valid until the next move.</summary>
+    public ReadOnlySpan<byte> Record => _onPending ? _row.Record.Span : _cursor!.Value;
+
+    public bool Next()
+    {
+        if (_cursor is null)
+        {
+            return false;
+        }
+
+        Move();
+        while (_hasStored || _next < _pendingKeys.Count)
+        {
+            var order = Order();
+            _onPending = order >= 0;
+            if (order == 0)
+            {
+                _hasStored = MoveStored();
+            }
+
+            if (!_onPending)
+            {
+                if (_cleared.Any && _cleared.RevisionOf(_cursor!.Key, RowRecord.RevisionOf(_cursor.Value)) > 0)
+                {
+                    _hasStored = MoveStored();
+                    continue;
+                }
+
+                return true;
+            }
+
+            Invariant.Holds(_pending.TryGet(_pendingKeys[_next].Span, out _row), "a listed row is pending");
+            if (_row.Metadata.Exists && _cleared.RevisionOf(_pendingKeys[_next].Span, _row.Metadata.Revision) == 0)
+            {
+                return true;
+            }
+
+            _next++;
+        }
+
+        return false;
+    }
+
+    public void Dispose() => _cursor?.Dispose();
+
+    private void Move()
+    {
+        if (!_started)
+        {
+            _started = true;
+            _hasStored = _descending ? _cursor!.Last() : _cursor!.First();
+        }
+        else if (_onPending)
+        {
+            _next++;
+        }
+        else
+        {
+            _hasStored = MoveStored();
+        }
+    }
+
+    private bool MoveStored() => _descending ? _cursor!.Previous() : _cursor!.Next();
+
+    /// <summary>
+    /// Negative if the stored row comes first, 0 if the entry has changed it, and positive if a changed row comes
+    /// first.
+    /// </summary>
+    private int Order()
+    {
+        if (!_hasStored)
+        {
+            return 1;
+        }
+
+        return _next == _pendingKeys.Count
+            ? -1
+            : _cursor!.Key.SequenceCompareTo(_pendingKeys[_next].Span) * (_descending ? -1 : 1);
+    }
+}

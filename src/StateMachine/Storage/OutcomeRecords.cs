@@ -1,0 +1,227 @@
+using System.Buffers.Binary;
+using RaftCluster.StateMachine.Idempotency;
+
+namespace RaftCluster.StateMachine.Storage;
+
+/// <summary>
+/// The outcome records in <see cref="Family.Keys"/>, with the current entry's changes, indexed by key and by time:
+/// <code>
+/// 0x01, key                     = record
+/// 0x02, time:u64 (big-endian), key = length of the record:u32 (little-endian)
+/// </code>
+/// For one thread.
+/// </summary>
+internal sealed class OutcomeRecords : IOutcomeRecords
+{
+    private const byte ByKey = 1;
+    private const byte ByTime = 2;
+    private const int TimeLength = 8;
+    private const int ReadAhead = 64;
+
+    /// <summary>The exclusive end of the index by time.</summary>
+    public static readonly byte[] EndOfTimeIndex = [ByTime + 1];
+
+    private readonly Database _database;
+    private readonly EntryBatch _batch;
+    private readonly EntryMemory _memory;
+
+    // The current entry's changes: records by key (null if removed), and the keys added to and removed from the index
+    // by time.
+    private readonly Dictionary<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>?> _changed = new(KeysByBytes.Instance);
+    private readonly Dictionary<ReadOnlyMemory<byte>, int> _added = new(KeysByBytes.Instance);
+    private readonly HashSet<ReadOnlyMemory<byte>> _removed = new(KeysByBytes.Instance);
+    private long _earliestAddedTime = long.MaxValue;
+
+    // A read-ahead queue of the oldest stored records. It has all that come before _nextFrom.
+    private readonly Queue<KeptRecord> _oldest = new();
+    private byte[] _nextFrom = [ByTime];
+    private bool _removedFromMiddle;
+
+    private (long Count, long Bytes) _stored;
+    private (long Count, long Bytes) _now;
+
+    public OutcomeRecords(Database database, EntryBatch batch, EntryMemory memory)
+    {
+        _database = database;
+        _batch = batch;
+        _memory = memory;
+        _stored = StoreFormat.ReadKeys(database);
+        _now = _stored;
+    }
+
+    public long Count => _now.Count;
+
+    public long Bytes => _now.Bytes;
+
+    public byte[]? Find(byte[] key)
+    {
+        if (_changed.TryGetValue(key, out var changed))
+        {
+            return changed?.ToArray();
+        }
+
+        using var stored = _database.Get(Family.Keys, KeyOf(key));
+        return stored.Found ? stored.Bytes.ToArray() : null;
+    }
+
+    public void Store(byte[] key, long time, byte[] record)
+    {
+        var timeKey = TimeIndexKeyOf(time, key);
+        Span<byte> length = stackalloc byte[4];
+        BinaryPrimitives.WriteInt32LittleEndian(length, record.Length);
+        _batch.Put(Family.Keys, KeyOf(key), record);
+        _batch.Put(Family.Keys, timeKey, length);
+        _changed[key] = _memory.Retain(record);
+        _added[timeKey] = record.Length;
+        _earliestAddedTime = Math.Min(_earliestAddedTime, time);
+        _now = (_now.Count + 1, _now.Bytes + record.Length);
+    }
+
+    public void Forget(in KeptRecord record)
+    {
+        var timeKey = TimeIndexKeyOf(record.Time, record.Key);
+        if (_oldest.TryPeek(out var oldest) && oldest.Time == record.Time && oldest.Key.AsSpan().SequenceEqual(record.Key))
+        {
+            _oldest.Dequeue();
+        }
+        else
+        {
+            _removedFromMiddle |= !_added.ContainsKey(timeKey);
+        }
+
+        _batch.Delete(Family.Keys, KeyOf(record.Key));
+        _batch.Delete(Family.Keys, timeKey);
+        _changed[record.Key] = null;
+        _added.Remove(timeKey);
+        _removed.Add(timeKey);
+        _now = (_now.Count - 1, _now.Bytes - record.Length);
+    }
+
+    public KeptRecord? Oldest()
+    {
+        var stored = OldestStored();
+        if (_added.Count == 0 || stored?.Time < _earliestAddedTime)
+        {
+            return stored;
+        }
+
+        // Rare: nothing is stored yet, or all stored records have the same time as the new ones.
+        var (least, length) = stored is { } first ? (TimeIndexKeyOf(first.Time, first.Key), first.Length) : (EndOfTimeIndex, 0);
+        foreach (var (timeKey, added) in _added)
+        {
+            if (timeKey.Span.SequenceCompareTo(least) < 0)
+            {
+                least = timeKey.ToArray();
+length = added;
+            }
+        }
+
+        return Read(least, length);
+    }
+
+    /// <summary>Adds the counts to the entry's batch, if they changed.</summary>
+    public void Complete()
+    {
+        if (_changed.Count > 0)
+        {
+            Span<byte> record = stackalloc byte[MetaRecords.KeysLength];
+            MetaRecords.WriteKeys(record, _now.Count, _now.Bytes);
+            _batch.Put(Family.Meta, MetaRecords.KeysKey, record);
+        }
+    }
+
+    /// <summary>Confirms the entry's changes, after it was written.</summary>
+    public void Accept()
+    {
+        if (_changed.Count == 0)
+        {
+            return;
+        }
+
+        // The read-ahead queue is stale if a record in its middle was removed, or if one was added before its end (with
+        // the same time as the last one, but a lower key).
+        if (_removedFromMiddle || _added.Keys.Any(timeKey => timeKey.Span.SequenceCompareTo(_nextFrom) < 0))
+        {
+            ResetReadAhead();
+        }
+
+        _stored = _now;
+        ResetChanges();
+    }
+
+    /// <summary>Discards the entry's changes, if it was not written.</summary>
+    public void Clear()
+    {
+        if (_changed.Count > 0)
+        {
+            ResetReadAhead();
+            _now = _stored;
+            ResetChanges();
+        }
+    }
+
+    /// <summary>The storage key of a record.</summary>
+    public static byte[] KeyOf(byte[] key) => [ByKey, .. key];
+
+    /// <summary>The key of a record in the index by time.</summary>
+    public static byte[] TimeIndexKeyOf(long time, byte[] key)
+    {
+        var timeKey = new byte[1 + TimeLength + key.Length];
+        timeKey[0] = ByTime;
+        BinaryPrimitives.WriteInt64BigEndian(timeKey.AsSpan(1), time);
+        key.CopyTo(timeKey, 1 + TimeLength);
+        return timeKey;
+    }
+
+    private static KeptRecord Read(ReadOnlySpan<byte> timeKey, int length) =>
+        new(BinaryPrimitives.ReadInt64BigEndian(timeKey[1..]), timeKey[(1 + TimeLength)..].ToArray(), length);
+
+    private void ResetReadAhead()
+    {
+        _oldest.Clear();
+        _nextFrom = [ByTime];
+    }
+
+    private void ResetChanges()
+    {
+        _removedFromMiddle = false;
+        _changed.Clear();
+        _added.Clear();
+        _removed.Clear();
+        _earliestAddedTime = long.MaxValue;
+    }
+
+    private KeptRecord? OldestStored()
+    {
+        while (true)
+        {
+            while (_oldest.TryPeek(out var oldest))
+            {
+                if (!_removed.Contains(TimeIndexKeyOf(oldest.Time, oldest.Key)))
+                {
+                    return oldest;
+                }
+
+                _oldest.Dequeue();
+            }
+
+            if (!ReadMore())
+            {
+                return null;
+            }
+        }
+    }
+
+    private bool ReadMore()
+    {
+        using var cursor = new Cursor(_database, Family.Keys, snapshot: 0, _nextFrom, EndOfTimeIndex);
+        for (var isValid = cursor.First(); isValid && _oldest.Count < ReadAhead; isValid = cursor.Next())
+        {
+            Invariant.Holds(cursor.Value.Length == 4, "a kept record's length is there");
+            _oldest.Enqueue(Read(cursor.Key, BinaryPrimitives.ReadInt32LittleEndian(cursor.Value)));
+            _nextFrom = [.. cursor.Key, 0];
+        }
+
+        return _oldest.Count > 0;
+    }
+}

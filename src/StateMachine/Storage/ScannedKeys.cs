@@ -1,0 +1,31 @@
+using RaftCluster.StateMachine.Storage.Rocks;
+
+namespace RaftCluster.StateMachine.Storage;
+
+/// <summary>
+/// RocksDB's counters of the keys that the current thread's cursors have passed. The difference between two readings is
+/// the cost of the reads in between, including keys that no reader sees. It varies between nodes, so applying an entry
+/// must never depend on it.
+/// </summary>
+public static class ScannedKeys
+{
+    // The numbers of RocksDB's c.h.
+    private const int CountsOnly = 2;
+    private const int KeysSkipped = 10;
+    private const int DeletesSkipped = 11;
+
+    /// <summary>The deletion markers that were skipped. They exist until RocksDB compacts their files.</summary>
+    public static long Tombstones => Read(DeletesSkipped);
+
+    /// <summary>The deletion markers, plus all rows and their overwritten versions.</summary>
+    public static long All => Read(KeysSkipped) + Tombstones;
+
+    private static long Read(int metric)
+    {
+        RocksApi.rocksdb_set_perf_level(CountsOnly);
+        var context = RocksApi.rocksdb_perfcontext_create();
+        var count = RocksApi.rocksdb_perfcontext_metric(context, metric);
+        RocksApi.rocksdb_perfcontext_destroy(context);
+        return (long)count;
+    }
+}

@@ -1,0 +1,129 @@
+namespace RaftCluster.StateMachine.Storage;
+
+/// <summary>
+/// Reclaims the disk space of removed keys by rewriting files. RocksDB only writes a deletion marker to a newer file,
+/// and drops the old data at a later compaction, which may never come on an idle store.
+/// </summary>
+/// <remarks>
+/// A rewrite needs space for its result before its input is deleted, and one that hits a full disk is fatal to the
+/// store. So the live data is measured first, and the families are rewritten smallest first, each freeing space for the
+/// next.
+/// </remarks>
+internal static class SpaceReclaim
+{
+    /// <summary>
+    /// The maximum that RocksDB, as tuned here, rewrites at once. A smaller store can be rewritten all at once.
+    /// </summary>
+    public const long MaxRewriteBytes = 512L << 20;
+
+    /// <summary>The space that a later step of a long rewrite may need, including the files at its borders.</summary>
+    private const long MaxStep = MaxRewriteBytes + (128L << 20);
+
+    /// <summary>What must stay free beside a rewrite's result.</summary>
+    public const long Margin = 8L << 20;
+
+    /// <summary>What a file has for each entry besides its key and value, at most.</summary>
+    public const int EntryBytes = 24;
+
+    /// <summary>
+    /// Unless the disk is low, files are rewritten only if at least one in this many entries is a removal.
+    /// </summary>
+    private const int WorthwhileShare = 4;
+
+    /// <summary>The minimum size of a family's files that justifies flushing its removals.</summary>
+    private const long MinBytesForFlush = 16L << 20;
+
+    private static readonly Family[] _families =
+        [Family.Changes, Family.Former, Family.History, Family.Rows, Family.Keys, Family.Meta, Family.LeaseRows];
+
+    /// <summary>
+    /// Whether the memtables have many removals of data in files. A rewrite sees those only after a flush.
+    /// </summary>
+    public static bool HasManyUnflushedRemovals(Database database) => Array.Exists(
+        _families, family => database.FilesAndMemoryOf(family) is { Bytes: >= MinBytesForFlush } all && IsWorthwhile(all, all: false));
+
+    /// <summary>Rewrites families.</summary>
+    /// <param name="database">The store. Removals that are not yet flushed do not count.</param>
+    /// <param name="removed">A sequence number at or after the last removal.</param>
+    /// <param name="free">Returns the current free disk space.</param>
+    /// <param name="all">Whether to rewrite every family with any removal, rather than only those with many.</param>
+    /// <param name="stop">Cancelled to end between two families.</param>
+    /// <returns>Whether all of it was done; otherwise it is worth another try later.</returns>
+    public static bool Run(Database database, ulong removed, Func<long> free, bool all, CancellationToken stop)
+    {
+        var worthwhile = Array.FindAll(_families, family => IsWorthwhile(database.FilesOf(family), all));
+        return worthwhile.Length == 0
+            || database.Space.RunUnlimited(() => Rewrite(database, worthwhile, removed, free, stop));
+    }
+
+    private static bool Rewrite(
+        Database database, Family[] families, ulong removed, Func<long> free, CancellationToken stop)
+    {
+        var isComplete = true;
+        foreach (var (family, need) in families
+            .Select(family => (Family: family, Need: SpaceNeededFor(database, family, free(), stop)))
+            .OrderBy(static work => work.Need)
+            .ToList())
+        {
+            if (stop.IsCancellationRequested)
+            {
+                return false;
+            }
+
+            // Check again, because the previous rewrite may have taken a while. Skip the family while an old view would
+            // keep the removed rows. A family that does not fit at once is rewritten in steps, each of which frees its
+            // old files.
+            var freeSpace = free() - Margin;
+            var inSteps = freeSpace < need;
+            if ((inSteps && freeSpace < Math.Max(MaxStep, database.BytesOfFirstStep(family)))
+                || database.HasSnapshotBefore(removed))
+            {
+                isComplete = false;
+                continue;
+            }
+
+            isComplete &= TryRewrite(database, family, inSteps);
+        }
+
+        return isComplete;
+    }
+
+    /// <summary>
+    /// The approximate size of the deletion markers, which a rewrite carries down to the lowest level.
+    /// </summary>
+    public static long RemovalBytes(in FamilyFiles files) =>
+        files.Removals * (EntryBytes + (files.KeyBytes / Math.Max(1, files.Entries)));
+
+    private static bool IsWorthwhile(in FamilyFiles files, bool all) =>
+        files.Removals > 0 && (all || files.Removals >= files.Entries / WorthwhileShare);
+
+    /// <returns>Whether RocksDB dropped any removals.</returns>
+    private static bool TryRewrite(Database database, Family family, bool skipLowestLevel)
+    {
+        var before = database.FilesOf(family);
+        database.Rewrite(family, skipLowestLevel);
+        return database.FilesOf(family).Removals < before.Removals;
+    }
+
+    /// <summary>
+    /// An upper bound for the space that a rewrite needs: the live data, measured by a scan, plus the deletion markers
+    /// on their way to the lowest level.
+    /// </summary>
+    /// <param name="database">The store.</param>
+    /// <param name="family">The family.</param>
+    /// <param name="max">Where to stop adding up.</param>
+    /// <param name="stop">Cancelled to end early.</param>
+    private static long SpaceNeededFor(Database database, Family family, long max, CancellationToken stop)
+    {
+        var files = database.FilesOf(family);
+        var need = RemovalBytes(files);
+        using var cursor = new Cursor(database, family, snapshot: 0, [], []);
+        for (var isValid = cursor.First(); isValid && need <= max && !stop.IsCancellationRequested; isValid = cursor.Next())
+        {
+            need += cursor.Key.Length + cursor.Value.Length + EntryBytes;
+        }
+
+        // Never more than what is replaced, which matters where little was removed.
+        return Math.Min(need, files.Bytes);
+    }
+}

@@ -1,0 +1,66 @@
+namespace RaftCluster.StateMachine.Versions.Merging;
+
+/// <summary>
+/// Converts the stored state of a column that was dropped and re-added with another merge rule. Old rows show their
+/// value in it if the type fits, so a write first converts that value to the form of the new rule. All writers produce
+/// the same form, so it counts once.
+/// </summary>
+internal static class ReaddedColumns
+{
+    /// <summary>Whether a column is stored in the form of a rule.</summary>
+    public static bool HasFormOf(this MergedColumn column, ColumnRule rule) => rule == column switch
+    {
+        MergedColumn.Sum => ColumnRule.Sum,
+        MergedColumn.Many { IsMap: true } => ColumnRule.Map,
+        MergedColumn.Many => ColumnRule.Set,
+        _ => ColumnRule.Newest,
+    };
+
+    /// <summary>The latest write of a column that another writer had not seen; the default for none.</summary>
+    /// <param name="column">The column.</param>
+    /// <param name="own">The version vector of its own writer. Some parts of a sum represent no write.</param>
+    /// <param name="other">The version vector of the other writer.</param>
+    public static Stamp LatestUnseen(this MergedColumn column, VersionVector own, VersionVector other)
+    {
+        var writes = column switch
+        {
+            MergedColumn.Latest latest => [latest.Stamp],
+            MergedColumn.Many collection => collection.Items.Values.SelectMany(static item => item.Keys),
+            _ => ((MergedColumn.Sum)column).Parts.Select(static part => Stamp.At(part.Value.Number, part.Key))
+                .Where(write => own.Has(write)),
+        };
+        return writes.Where(write => !other.Has(write)).DefaultIfEmpty().Max();
+    }
+
+    /// <summary>Converts a column that is stored in the form of another rule.</summary>
+    /// <param name="column">The column.</param>
+    /// <param name="rule">Its current rule.</param>
+    /// <param name="seed">The stamp for a value that no single write has made.</param>
+    /// <returns>Null if the value does not fit the rule.</returns>
+    public static MergedColumn? ConvertTo(this MergedColumn column, ColumnRule rule, in Stamp seed)
+    {
+        if (column.Value is not { } json || !rule.Accepts(json.Span))
+        {
+            return null;
+        }
+
+        if (column is not MergedColumn.Latest latest)
+        {
+            return new MergedColumn.Latest(seed, json);
+        }
+
+        if (rule == ColumnRule.Sum)
+        {
+            return SumParts.None.WithDefaultBase(json.Span);
+        }
+
+        var items = new ItemIndex(MergedColumn.Many.None(rule == ColumnRule.Map));
+        using var value = JsonIdentity.Parse(json);
+        foreach (var (identity, text, memberValue) in ItemIndex.ItemsOf(value.RootElement))
+        {
+            items.Set(identity, text, latest.Stamp, memberValue);
+        }
+
+        return items.ToColumn();
+    }
+}

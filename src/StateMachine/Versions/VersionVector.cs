@@ -1,0 +1,128 @@
+using System.Collections.Immutable;
+
+namespace RaftCluster.StateMachine.Versions;
+
+/// <summary>
+/// An immutable version vector: for each origin (a writer's id), the highest write number that was seen. It covers all
+/// earlier writes of that origin too.
+/// </summary>
+public sealed class VersionVector : IEquatable<VersionVector>
+{
+    // By origin, ascending. An origin of which nothing was seen is not in it.
+    private readonly ImmutableArray<(ulong Origin, long Number)> _origins;
+
+    private VersionVector(ImmutableArray<(ulong Origin, long Number)> origins) => _origins = origins;
+
+    /// <summary>The empty vector.</summary>
+    public static VersionVector Empty { get; } = new([]);
+
+    /// <summary>The origins and their highest numbers, by origin.</summary>
+    public ImmutableArray<(ulong Origin, long Number)> Origins => _origins;
+
+    /// <summary>Makes one.</summary>
+    /// <param name="origins">Each origin at most once, in any order, with a number above 0.</param>
+    /// <exception cref="InvariantException">An origin is there twice, or its number is not above 0.</exception>
+    public static VersionVector Of(IEnumerable<(ulong Origin, long Number)> origins)
+    {
+        var sorted = origins.ToImmutableArray().Sort(static (one, other) => one.Origin.CompareTo(other.Origin));
+        for (var at = 0; at < sorted.Length; at++)
+        {
+            Invariant.Holds(sorted[at].Number > 0, "an origin numbers its writes from 1 on");
+            Invariant.Holds(at == 0 || sorted[at].Origin != sorted[at - 1].Origin, "an origin is once in a version vector");
+        }
+
+        return sorted.IsEmpty ? Empty : new VersionVector(sorted);
+    }
+
+    /// <summary>Whether a write was seen.</summary>
+    public bool Has(in Stamp stamp) => stamp.Number <= NumberOf(stamp.Origin);
+
+    /// <summary>Whether it covers everything that <paramref name="other"/> does.</summary>
+    public bool Covers(VersionVector other)
+    {
+        foreach (var (origin, number) in other._origins)
+        {
+            if (number > NumberOf(origin))
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    /// <summary>Returns a copy without one origin.</summary>
+    public VersionVector Without(ulong origin) => NumberOf(origin) == 0 ? this : new VersionVector(_origins.RemoveAll(one => one.Origin == origin));
+
+    /// <summary>Returns a copy that also covers a write.</summary>
+    public VersionVector With(in Stamp stamp) => Has(stamp) ? this : With(new VersionVector([(stamp.Origin, stamp.Number)]));
+
+    /// <summary>The union of both: the higher number of each origin.</summary>
+    public VersionVector With(VersionVector other)
+    {
+        if (Covers(other))
+        {
+            return this;
+        }
+
+        if (other.Covers(this))
+        {
+            return other;
+        }
+
+        var both = ImmutableArray.CreateBuilder<(ulong, long)>(_origins.Length + other._origins.Length);
+        var mine = 0;
+var theirs = 0;
+        while (mine < _origins.Length || theirs < other._origins.Length)
+        {
+            if (theirs == other._origins.Length || (mine < _origins.Length && _origins[mine].Origin < other._origins[theirs].Origin))
+            {
+                both.Add(_origins[mine++]);
+            }
+            else if (mine == _origins.Length || _origins[mine].Origin > other._origins[theirs].Origin)
+            {
+                both.Add(other._origins[theirs++]);
+            }
+            else
+            {
+                both.Add((_origins[mine].Origin, Math.Max(_origins[mine++].Number, other._origins[theirs++].Number)));
+            }
+        }
+
+        return new VersionVector(both.DrainToImmutable());
+    }
+
+    /// <inheritdoc/>
+    public bool Equals(VersionVector? other) => other is not null && _origins.AsSpan().SequenceEqual(other._origins.AsSpan());
+
+    /// <inheritdoc/>
+    public override bool Equals(object? obj) => Equals(obj as VersionVector);
+
+    /// <inheritdoc/>
+    public override int GetHashCode()
+    {
+        var hash = 0;
+        foreach (var (origin, number) in _origins)
+        {
+            hash = (31 * hash) + (int)origin + (int)number;
+        }
+
+        return hash;
+    }
+
+    /// <inheritdoc/>
+    public override string ToString() => string.Join(", ", _origins.Select(one => $"{one.Origin:x}: {one.Number}"));
+
+    private long NumberOf(ulong origin)
+    {
+        foreach (var (other, number) in _origins)
+        {
+            if (other == origin)
+            {
+                return number;
+            }
+        }
+
+        return 0;
+    }
+}

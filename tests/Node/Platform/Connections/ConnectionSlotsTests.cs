@@ -1,0 +1,122 @@
+using Microsoft.AspNetCore.Connections;
+using Microsoft.Extensions.Logging.Abstractions;
+using RaftCluster.Node.Platform.Connections;
+using RaftCluster.Tests.Node.Core.Leases;
+
+namespace RaftCluster.Tests.Node.Platform.Connections;
+
+/// <summary>Whoever leaves connections open takes no place from those who work.</summary>
+public sealed class ConnectionSlotsTests
+{
+    [Theory]
+    [InlineData(400, 160, null, 120, 30)]
+    [InlineData(1024, 160, null, 432, 108)]
+    [InlineData(65_536, 160, null, 32_688, 1024)]
+    [InlineData(1_048_576, 160, null, 32_768, 1024)]
+    [InlineData(1024, 160, 100, 100, 108)]
+    [InlineData(1024, 160, 100_000, 540, 108)]
+    [InlineData(1_048_576, 160, 100_000, 100_000, 1024)]
+    [InlineData(100, 160, null, 1, 1)]
+    public void Connections_leave_files_to_the_node_itself(long files, long used, int? stated, int http, int peers) =>
+        Assert.Equal(new ConnectionLimits(http, peers, files), ConnectionLimits.Of(files, used, stated));
+
+    [Fact]
+    public async Task Silent_ones_make_room_for_new_ones_the_oldest_first()
+    {
+        var time = new ManualTime();
+        var places = new ConnectionSlots("http", 3, time, NullLogger.Instance);
+        var all = new List<(Connection Made, TrackedConnection Held)>();
+        for (var at = 0; at < 5; at++)
+        {
+            var made = new Connection();
+            all.Add((made, made.Held = (await places.AcquireAsync(made))!));
+            time.Advance(TimeSpan.FromMilliseconds(1));
+        }
+
+        Assert.Equal([true, true, false, false, false], all.Select(each => each.Made.IsAborted));
+        Assert.Equal((3, 2, 0), (places.Taken, places.Closed, places.Rejected));
+        foreach (var (_, held) in all)
+        {
+            await held.DisposeAsync();
+        }
+
+        Assert.Equal(0, places.Taken);
+    }
+
+    [Fact]
+    public async Task Busy_connections_stay_and_new_ones_are_refused_when_all_are_busy()
+    {
+        var time = new ManualTime();
+        var places = new ConnectionSlots("http", 2, time, NullLogger.Instance);
+        var (busy, idle, late) = (new Connection(), new Connection(), new Connection());
+        (await places.AcquireAsync(busy))!.Begin();
+        var held = idle.Held = (await places.AcquireAsync(idle))!;
+        held.Begin();
+        held.End();
+
+        // It was used a moment ago: its client may be about to ask again.
+        Assert.Null(await places.AcquireAsync(late));
+        time.Advance(TimeSpan.FromSeconds(2));
+        Assert.NotNull(await places.AcquireAsync(new Connection()));
+
+        Assert.Equal((false, true, true), (busy.IsAborted, idle.IsAborted, late.IsAborted));
+        Assert.Equal((2, 1, 1), (places.Taken, places.Closed, places.Rejected));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_new_one_does_not_push_out_the_one_that_came_just_before(bool othersAreBusy)
+    {
+        var time = new ManualTime();
+        var places = new ConnectionSlots("http", 8, time, NullLogger.Instance);
+        var all = Enumerable.Range(0, 8).Select(_ => new Connection()).ToList();
+        foreach (var made in all[..7])
+        {
+            made.Held = (await places.AcquireAsync(made))!;
+            made.Held.Begin();
+            if (!othersAreBusy)
+            {
+                made.Held.End();
+            }
+        }
+
+        time.Advance(TimeSpan.FromSeconds(2));
+        all[7].Held = await places.AcquireAsync(all[7]);
+        var next = places.AcquireAsync(new Connection()).AsTask();
+        Assert.Equal((false, !othersAreBusy), (all[7].IsAborted, next.IsCompleted));
+
+        time.Advance(TimeSpan.FromSeconds(2));
+        Assert.NotNull(await next);
+        Assert.Equal((othersAreBusy, 1, 0), (all[7].IsAborted, places.Closed, places.Rejected));
+    }
+
+    [Fact]
+    public async Task A_new_one_waits_until_the_file_of_an_old_one_is_closed()
+    {
+        var places = new ConnectionSlots("http", 1, new ManualTime(), NullLogger.Instance);
+        var old = new Connection();
+        var held = (await places.AcquireAsync(old))!;
+
+        var next = places.AcquireAsync(new Connection()).AsTask();
+        Assert.Equal((true, false, 1), (old.IsAborted, next.IsCompleted, places.Taken));
+        await held.DisposeAsync();
+
+        Assert.NotNull(await next);
+        Assert.Equal(1, places.Taken);
+    }
+
+    private sealed class Connection : DefaultConnectionContext
+    {
+        public bool IsAborted { get; private set; }
+
+        /// <summary>Its place, which is given back when it is aborted, as the server does.</summary>
+        public TrackedConnection? Held { get; set; }
+
+        public override void Abort(ConnectionAbortedException abortReason)
+        {
+            IsAborted = true;
+            _ = Held?.DisposeAsync().AsTask();
+        }
+    }
+}
